@@ -10,7 +10,7 @@ from typing import Any
 
 import pytest
 import shop
-from world import HERE, WEIR, World, until
+from world import HERE, PREVIOUS, WEIR, World, until
 
 from weir.testing import Harness
 
@@ -112,6 +112,47 @@ spec: {{id: in, path: data/input/in.jsonl, key: string(value.key), targets: ["sh
         want = sum(str(line["key"]) == key for line in lines) or records
         assert w.count("shop/item", key) == want, key
     assert w.job()["deadLetters"] == 0
+
+
+def records(w: World, count: int, target: str) -> str:
+    """Returns an ingress with the numbers from 0, for one key."""
+    (w.folder / "data/input/in.jsonl").write_text(
+        "".join(f"{n}\n" for n in range(count))
+    )
+    spec = f"""id: in, path: data/input/in.jsonl, key: '"k"', targets: [{target}]"""
+    return f"\n---\nkind: weir.v1/file\nspec: {{{spec}}}"
+
+
+@pytest.mark.parametrize(
+    "server,sdk",
+    [(WEIR, WEIR), (WEIR, PREVIOUS), (PREVIOUS, WEIR)],
+    ids=["current", "SDK of 0.6.0", "server of 0.6.0"],
+)
+def test_failures_in_a_batch_lose_nothing(
+    tmp_path: Path, server: str, sdk: str
+) -> None:
+    with World(tmp_path, binary=server) as w:
+        w.run(w.port, *w.python(sdk), "-m", "payments")
+        w.deploy(WEIR_SDK + records(w, 100, "shop/merchant"))
+        until(lambda: w.job().get("state") == "finished")
+        assert w.count("shop/merchant", "k") == w.count("shop/total", "all") == 95
+        assert w.job()["deadLetters"] == 5
+        calls = (tmp_path / "calls").read_text().split()
+        assert len(set(calls)) == 95
+        assert (len(calls) == 95) == (server == sdk)
+
+
+def test_a_message_keeps_its_id_after_a_crash(w: World) -> None:
+    python = w.python(WEIR)
+    service = w.run(w.port, *python, "-m", "payments")
+    describe = f"describe: {' '.join(python)} -B -m weir describe payments:app"
+    w.deploy(f"{WEIR_SDK}\n  {describe}" + records(w, 10, "shop/order"))
+    until((w.folder / "gate").exists)
+    for step in w.server.kill, service.kill, service.start, w.server.start:
+        step()
+    until(lambda: w.job().get("state") == "finished")
+    calls = (w.folder / "calls").read_text().splitlines()
+    assert len(calls) > len(set(calls)) == len({c.split()[1] for c in calls}) == 10
 
 
 @pytest.mark.parametrize("first", ["job", "service"])

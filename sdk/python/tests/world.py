@@ -15,6 +15,8 @@ from typing import Any
 
 HERE = Path(__file__).parent
 WEIR = os.environ.get("WEIR_BIN") or "weir"
+# Release 0.6.0. tools/test-python.sh builds it.
+PREVIOUS = os.environ.get("WEIR_PREVIOUS_BIN") or "weir-0.6.0"
 JOB = """kind: weir.v1/job
 spec: {name: %s, compatibility: 0.6.0, config: {fee: "3"}}
 ---
@@ -64,10 +66,12 @@ class Process:
 
 
 class World(contextlib.ExitStack):
-    def __init__(self, folder: Path, dev: Path | None = None) -> None:
+    def __init__(
+        self, folder: Path, dev: Path | None = None, binary: str = WEIR
+    ) -> None:
         """Starts a server, or weir dev with a copy of a project and this Python."""
         super().__init__()
-        self.folder, self.ports = folder, free_ports()
+        self.folder, self.ports, self.binary = folder, free_ports(), binary
         self.control, self.port = next(self.ports), next(self.ports)
         (folder / "data/input").mkdir(parents=True)
         verb = ["server"]
@@ -79,7 +83,7 @@ class World(contextlib.ExitStack):
             verb = ["dev", "project", "--kafka", f"127.0.0.1:{next(self.ports)}"]
         self.server = self.run(
             self.control,
-            *(WEIR, *verb, "--data", "data"),
+            *(binary, *verb, "--data", "data"),
             *("--listen", f"127.0.0.1:{self.control}"),
             *("--data-plane", f"127.0.0.1:{next(self.ports)}"),
         )
@@ -95,8 +99,15 @@ class World(contextlib.ExitStack):
     def serve(self, script: str) -> Process:
         return self.run(self.port, sys.executable, str(HERE / script))
 
+    def python(self, binary: str) -> tuple[str, ...]:
+        """Returns a command that runs Python with the SDK that a weir binary carries."""
+        new = [binary, "new", "sdk", "--lang", "python"]
+        subprocess.run(new, cwd=self.folder, check=True, capture_output=True)
+        path = f"PYTHONPATH={self.folder}/sdk/weir-sdk-python/src:{HERE}"
+        return "env", path, sys.executable
+
     def weir(self, *args: str) -> str:
-        command = [WEIR, "--server", f"http://127.0.0.1:{self.control}", *args]
+        command = [self.binary, "--server", f"http://127.0.0.1:{self.control}", *args]
         done = subprocess.run(command, cwd=self.folder, capture_output=True, text=True)
         assert done.returncode == 0, done.stderr
         return done.stdout
