@@ -150,7 +150,7 @@ test-go-client: build ## an unchanged Go API client in workflows, with a long an
 	sh tools/test-go-client.sh
 
 .PHONY: test-python
-test-python: build ## the Python SDK: its wheel, linters and tests, also against a server under kill -9; needs Python 3.11
+test-python: build .cache/release-e2efe1b3/weir ## the Python SDK: its wheel, linters and tests, also against a server under kill -9; needs Python 3.11 and a full clone
 	sh tools/test-python.sh
 
 .PHONY: test-statefun

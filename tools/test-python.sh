@@ -4,6 +4,7 @@
 set -eu
 cd "$(dirname "$0")/.."
 export WEIR_BIN="${WEIR_BIN:-$PWD/bin/weir}" PYTHONDONTWRITEBYTECODE=1
+export WEIR_PREVIOUS_BIN="${WEIR_PREVIOUS_BIN:-$PWD/.cache/release-e2efe1b3/weir}" # 0.6.0; make test-python builds it
 sdk=$PWD/sdk/python
 cache=${XDG_CACHE_HOME:-$HOME/.cache}/weir-python
 bin=$cache/venv/bin

@@ -59,14 +59,21 @@ type testJob struct {
 	Services []string `json:"services"`
 	// PostOnly is set if handlers without a name refuse PUT, PATCH and DELETE.
 	PostOnly bool `json:"postOnly,omitempty"`
+	// Described says for the functions of each endpoint, such as shop/*, whether it has describe.
+	Described map[string]bool `json:"described,omitempty"`
 }
 
 func describeForTest(job *functions.Job) testJob {
+	described := map[string]bool{}
+	for _, e := range job.Endpoints() {
+		described[e.Functions.String()] = e.Describe != "" || e.Described()
+	}
 	return testJob{
-		Config:   job.Config,
-		Egresses: knownIDs(job.Egresses, func(e functions.Egress) string { return e.ID }),
-		Services: knownIDs(job.Services, func(s functions.Service) string { return s.ID }),
-		PostOnly: !rules.AllMethods.In(job) && !job.HTTP.Restricted() && len(job.HTTP.CORS.Origins) == 0,
+		Described: described,
+		Config:    job.Config,
+		Egresses:  knownIDs(job.Egresses, func(e functions.Egress) string { return e.ID }),
+		Services:  knownIDs(job.Services, func(s functions.Service) string { return s.ID }),
+		PostOnly:  !rules.AllMethods.In(job) && !job.HTTP.Restricted() && len(job.HTTP.CORS.Origins) == 0,
 	}
 }
 

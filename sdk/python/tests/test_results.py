@@ -4,6 +4,7 @@ import asyncio
 import threading
 import time
 from datetime import timedelta
+from pathlib import Path
 from typing import Any
 
 import pytest
@@ -11,6 +12,7 @@ import pytest
 import weir
 from weir import _batch, _state
 from weir._wire import address, field, fields, integer, typed
+from weir.testing import Harness
 
 MINUTE = 60_000
 
@@ -151,6 +153,24 @@ def test_an_async_handler_that_hangs_is_cancelled_after_its_timeout() -> None:
 
     asyncio.run(run())
     assert events == ["start 1", "end 1", "start 2", "end 2"]
+
+
+@pytest.mark.parametrize("describe", ["", ", describe: x"])
+def test_the_harness_has_ids_if_a_server_would(tmp_path: Path, describe: str) -> None:
+    app = weir.App()
+    app.handle("t/f")(lambda ctx: ctx.id)
+    (tmp_path / "module.yaml").write_text(f"""kind: weir.v1/job
+spec: {{name: t}}
+---
+kind: io.statefun.endpoints.v2/http
+spec: {{functions: t/*, urlPathTemplate: "http://s/", protocol: weir{describe}}}
+""")
+    h = Harness(app).load(tmp_path / "module.yaml")
+    if describe:
+        assert h.invoke("t/f", "k").body != h.invoke("t/f", "k").body
+    else:
+        with pytest.raises(RuntimeError, match="describe"):
+            h.invoke("t/f", "k")
 
 
 def test_each_message_has_its_id_only_after_opting_in() -> None:

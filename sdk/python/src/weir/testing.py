@@ -238,7 +238,9 @@ class Harness:
             route += field(_batch.CALLER, _wire.address(*m.sender))
         address = Address(function, m.key)
         batch = self._batch(address, field(3, route))
-        batch.ids = uuid.uuid4().bytes
+        described = self._job.get("described", {})
+        if described.get(function, described.get(function.split("/")[0] + "/*", True)):
+            batch.ids = uuid.uuid4().bytes
         _run(self._app, batch)
         return self._apply(address, batch.result())
 
