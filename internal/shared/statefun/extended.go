@@ -76,7 +76,7 @@ const IDBytes = 16
 type Terms struct {
 	Capabilities uint64
 	Timeout      int64  // milliseconds
-	Deadline     int64  // Unix milliseconds on the service's clock
+	Skew         int64  // milliseconds by which the service's clock may be ahead
 	IDs          []byte // IDBytes for each message, or none
 	Types        []byte // the hash of the deployed types, or none
 	Drops        []byte // see AppendDrop
@@ -89,7 +89,7 @@ func AppendDrop(b []byte, state, field string) []byte {
 
 // Announce adds the terms to an extended request.
 func (r *Request) Announce(t Terms) {
-	r.body = appendVarint(appendVarint(appendVarint(r.body, 6, t.Capabilities), 7, uint64(t.Timeout)), 8, uint64(t.Deadline))
+	r.body = appendVarint(appendVarint(appendVarint(r.body, 6, t.Capabilities), 7, uint64(t.Timeout)), 8, uint64(t.Skew))
 	if len(t.IDs) > 0 {
 		r.body = appendBytes(r.body, 9, t.IDs)
 	}

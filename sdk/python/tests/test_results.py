@@ -11,7 +11,7 @@ import pytest
 
 import weir
 from weir import _batch, _state
-from weir._wire import address, field, fields, integer, typed
+from weir._wire import address, field, fields, integer, read_typed, record, typed
 from weir.testing import Harness
 
 MINUTE = 60_000
@@ -29,7 +29,7 @@ def request(*values: int, key: str = "k", left: int | None = MINUTE) -> bytes:
         batch += field(3, field(2, typed(b"weir/bytes", b"%d" % n)))
     if left is not None:
         batch += integer(6, _batch.CAN_SPLIT) + integer(7, MINUTE)
-        batch += integer(8, int(time.time() * 1000) + left)
+        batch += integer(5, int(time.time() * 1000) + left - MINUTE)
     return field(_batch.REQUEST, batch)
 
 
@@ -90,6 +90,18 @@ def test_an_expired_request_starts_nothing() -> None:
     got = dict(call(app, request(1, left=-1)))
     assert got.keys() == {_batch.DONE, _batch.CLOCK}
     assert got[_batch.DONE] == 0 and not calls
+    batch = dict(fields(request(1, left=-1)))[_batch.REQUEST]
+    call(app, field(_batch.REQUEST, batch + integer(8, MINUTE)))  # this clock is ahead
+    assert calls == [1]
+
+
+@pytest.mark.parametrize("name", [0, 1, 127, 128, 300])
+@pytest.mark.parametrize("size", [0, 1, 110, 127, 128, 129, 255, 256, 20000])
+def test_the_parser_s_shortcuts_agree_with_it(name: int, size: int) -> None:
+    value = b"t" * name, b"\x1a" * size
+    assert read_typed(typed(*value)) == value
+    for data in field(2, value[1]), field(2, value[1]) + integer(3, name):
+        assert record(data) == dict(fields(data))
 
 
 def test_no_message_starts_after_half_the_time(monkeypatch: pytest.MonkeyPatch) -> None:

@@ -233,12 +233,9 @@ func (d *Dispatcher) encode(c *call) error {
 // terms returns what the request for d.messages announces.
 func (d *Dispatcher) terms(c *call) statefun.Terms {
 	e := c.address.function.endpoint
-	t := statefun.Terms{Capabilities: statefun.CanSplit, Timeout: e.timeout().Milliseconds()}
+	t := statefun.Terms{Capabilities: statefun.CanSplit, Timeout: e.timeout().Milliseconds(), Skew: e.skew}
 	if e.spec.Described() {
 		t.IDs = d.encodeIDs()
-	}
-	if t.Timeout > 0 {
-		t.Deadline = d.Scope.Now + e.skew + t.Timeout
 	}
 	t.Capabilities |= e.logCapability()
 	t.Types, t.Drops = c.address.function.types, c.address.function.drops

@@ -1,13 +1,16 @@
 package remote
 
 import (
+	"bytes"
 	"container/heap"
 	"crypto/aes"
 	"crypto/cipher"
+	"crypto/subtle"
 
 	"github.com/weir-run/weir/functions"
 	"github.com/weir-run/weir/internal/shared/statefun"
 	"github.com/weir-run/weir/runtime/internal/identity"
+	"github.com/weir-run/weir/sdk/abi"
 )
 
 // commitPollMillis is how often an address checks whether the ID of its message has been stored.
@@ -16,8 +19,8 @@ const commitPollMillis = 10
 // messageIDs gives a described endpoint an ID for each message, which is the same in every delivery.
 // Services store them, so the derivation may not change.
 type messageIDs struct {
-	// cipher makes IDs unpredictable. It costs much less for each message than ID.Sign
-	// (tools/test-python.sh bench).
+	// cipher makes IDs unpredictable. It costs much less for each message than signing
+	// Scope.Invocation (tools/test-python.sh bench).
 	cipher  cipher.Block
 	awaited uint64 // the latest address.named
 	encoded []byte // scratch
@@ -56,10 +59,18 @@ func (d *Dispatcher) encodeIDs() []byte {
 		ids.cipher, _ = aes.NewCipher(identity.ID{}.With("remote IDs").Sign(d.Scope.Secret)) // the size is valid
 	}
 	ids.encoded = ids.encoded[:0]
+	var handler []byte
+	var receiver identity.ID // the targets of one record share its cause
 	for i := range d.messages {
-		id := d.Scope.Invocation(&d.messages[i])
-		ids.encoded = append(ids.encoded, id[:statefun.IDBytes]...)
+		m := &d.messages[i]
+		if next := abi.PseudoHeader(m.Ext, abi.HeaderHandler); i == 0 || !bytes.Equal(next, handler) {
+			name, _ := functions.SplitRemoteKey(m.Key)
+			handler, receiver = next, identity.ID{}.With("receiver", d.Scope.Plan.Functions[m.Target].NameBytes, name, next)
+		}
+		cause := identity.Cause(m)
+		ids.encoded = append(ids.encoded, cause[:statefun.IDBytes]...)
 		block := ids.encoded[i*statefun.IDBytes:]
+		subtle.XORBytes(block, block, receiver[:])
 		ids.cipher.Encrypt(block, block)
 	}
 	return ids.encoded

@@ -199,6 +199,17 @@ func TestIDsDoNotDependOnBatches(t *testing.T) {
 	}
 }
 
+func TestAnIDCoversTheHandlerAndNeverChanges(t *testing.T) {
+	s := newService(t, &functions.EndpointTypes{})
+	s.send("k#pay", "a")
+	s.send("k#mail", "a")
+	const want = "d5657c5c8ea4f9a893fb3d573defeeae4c7823da2924a33ea429e77264b03905"
+	ids := fieldsOf(s.call("a a", done(2)), 9)[0]
+	if got := fmt.Sprintf("%x", ids); got != want || ids[:statefun.IDBytes] == ids[statefun.IDBytes:] {
+		t.Errorf("got %s, want %s", got, want)
+	}
+}
+
 func TestAMessageWithoutAnOriginWaitsUntilItsIDIsStored(t *testing.T) {
 	s := newService(t, &functions.EndpointTypes{})
 	s.add(functions.Message{Kind: functions.KindSend, Sender: functions.NoSender, Key: []byte("f/old"), Value: []byte("timer")})
@@ -270,8 +281,8 @@ func TestDeadlinesFollowAClockThatIsAhead(t *testing.T) {
 	s.send("k", "a")
 	s.call("a", number(10, ahead)+done(0))
 	s.Scope.Steady += 1000
-	if got, want := fieldsOf(s.call("a", done(1)), 8)[0], fmt.Sprint(ahead+time.Minute.Milliseconds()); got != want {
-		t.Errorf("got the deadline %s, want %s", got, want)
+	if got, want := fieldsOf(s.call("a", done(1)), 8)[0], fmt.Sprint(time.Hour.Milliseconds()); got != want {
+		t.Errorf("got the skew %s, want %s", got, want)
 	}
 	s.expectLetters(0)
 }

@@ -172,6 +172,7 @@ class App:
                 _log.exception("%s failed for key %r", batch.function, batch.key)
             return 200, batch.failure(error)
         finally:
+            batch.task = None  # the task's context refers to the batch
             if batch.thread and not batch.thread.done():  # a thread outlives its task
                 batch.stop_at = 0
                 batch.thread.add_done_callback(lambda _: self._running.pop(address))

@@ -8,7 +8,7 @@ from concurrent.futures import Future
 from typing import TYPE_CHECKING, Any
 
 from weir import _errors, _state
-from weir._wire import field, fields, integer, read_address, typed
+from weir._wire import field, fields, integer, read_address, read_typed, record, typed
 
 if TYPE_CHECKING:
     from weir._handler import Handler
@@ -58,16 +58,15 @@ class Batch:
         )
         self.ids = b""
         self._before: tuple[dict[bytes, tuple[bytes, bytes]], int, int] | None = None
-        timeout = deadline = 0
+        timeout = skew = 0
         self.read_only = False
         self.receivers: dict[str, Handler] = {}  # of the application, by target
         for number, data in fields(request):
             if number == 3:
-                self.invocations.append(dict(fields(data)))
+                self.invocations.append(record(data))
             elif number == 2:
                 entry = dict(fields(data))
-                value = dict(fields(entry[2]))
-                self.stored[entry[1]] = value[1], value[3]
+                self.stored[entry[1]] = read_typed(entry[2])
                 if 3 in entry:
                     self.expiring.append(entry[1])
             elif number == 1:
@@ -81,7 +80,7 @@ class Batch:
             elif number == 7:
                 timeout = data
             elif number == 8:
-                deadline = data
+                skew = data
             elif number == 9:
                 self.ids = data
             elif number == 10:
@@ -92,8 +91,8 @@ class Batch:
         received = time.monotonic()
         self._expires = received + (timeout or _DEFAULT_TIMEOUT) / 1000
         if self.splits and timeout:
-            left = min(timeout / 1000, deadline / 1000 - time.time())
-            self.stop_at = received + left / 2
+            age = time.time() * 1000 - self.now - skew
+            self.stop_at = received + (timeout - age if age > 0 else timeout) / 2000
 
     def abandon(self) -> None:
         """Ends the batch early, because Weir has made another call for its key.

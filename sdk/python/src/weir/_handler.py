@@ -10,7 +10,7 @@ from pydantic_core import from_json
 from weir import _batch, _codec, _exact
 from weir._context import Context, Response
 from weir._errors import BadInput
-from weir._wire import field, fields, integer
+from weir._wire import field, integer, read_typed
 
 Access = Literal["write", "read", "internal"]
 _NONE = type(None)
@@ -69,10 +69,10 @@ class Handler:
         """Returns the arguments that follow the context."""
         if self.input is None:
             return ()
-        argument = dict(fields(invocation[_batch.ARGUMENT]))
+        type_name, data = read_typed(invocation[_batch.ARGUMENT])
         by_name = _batch.CALLER in invocation or None  # `encode` may have used names
         try:
-            return (self._decode(self.input, argument[1], argument[3], by_name),)
+            return (self._decode(self.input, type_name, data, by_name),)
         except ValueError as error:
             raise BadInput(400, _codec.explain(error)) from None
 

@@ -16,8 +16,12 @@ def varint(n: int) -> bytes:
     return bytes(out)
 
 
+_TAGS = [varint(number << 3 | 2) for number in range(128)]
+
+
 def field(number: int, data: bytes) -> bytes:
-    return varint(number << 3 | 2) + varint(len(data)) + data
+    size = len(data)
+    return _TAGS[number] + (_BYTES[size] if size < 128 else varint(size)) + data
 
 
 def integer(number: int, n: int) -> bytes:
@@ -28,6 +32,16 @@ def integer(number: int, n: int) -> bytes:
 def typed(type_name: bytes, data: bytes) -> bytes:
     """Encodes a TypedValue."""
     return field(1, type_name) + b"\x10\x01" + field(3, data)
+
+
+def read_typed(data: bytes) -> tuple[bytes, bytes]:
+    """Returns the type and the bytes of a TypedValue."""
+    at = data[1] + 2  # the usual layout needs no general parser (tests/bench.py)
+    if data[0] == 10 and at < 130 and data[at : at + 3] == b"\x10\x01\x1a":
+        if len(data) - at - 4 == data[at + 3] < 128:
+            return data[2:at], data[at + 4 :]
+    value = dict(fields(data))
+    return value[1], value[3]
 
 
 def address(function: str, key: str) -> bytes:
@@ -50,12 +64,20 @@ def read_address(data: bytes) -> tuple[str, str]:
 
 def _read_varint(data: bytes, at: int) -> tuple[int, int]:
     n = 0
-    for shift in range(0, 70, 7):
-        n |= (data[at] & 127) << shift
+    for shift in 0, 7, 14, 21, 28, 35, 42, 49, 56, 63:
+        byte = data[at]
         at += 1
-        if data[at - 1] < 128:
-            return n, at
+        if byte < 128:
+            return n | byte << shift, at
+        n |= (byte - 128) << shift
     raise ValueError("invalid Protobuf: a varint is too long")
+
+
+def record(data: bytes) -> dict[int, Any]:
+    """Returns the fields of a message that repeats none, by number."""
+    if len(data) > 1 and data[0] & 135 == 2 and len(data) - 2 == data[1] < 128:
+        return {data[0] >> 3: data[2:]}  # one short field (tests/bench.py)
+    return dict(fields(data))
 
 
 def fields(data: bytes) -> list[tuple[int, Any]]:
@@ -67,6 +89,8 @@ def fields(data: bytes) -> list[tuple[int, Any]]:
             tag, n = data[at], data[at + 1]
             if tag | n < 128:
                 at += 2
+            elif tag < 128:
+                n, at = _read_varint(data, at + 1)
             else:
                 tag, at = _read_varint(data, at)
                 n, at = _read_varint(data, at)
