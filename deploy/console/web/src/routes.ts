@@ -7,7 +7,9 @@ export function jobPath(job: string, tab = "", query?: Record<string, string>): 
   return `/jobs/${encodeURIComponent(job)}${tab && `/${tab}`}${query ? `?${new URLSearchParams(query).toString()}` : ""}`;
 }
 
-export const keyPath = ({ job, ...query }: Address, tab = "key"): string => jobPath(job, tab, query);
+/** Returns the path of a key's page. With `at`, it shows the key's history in that checkpoint. */
+export const keyPath = ({ job, ...query }: Address, tab = "key", at = ""): string =>
+  jobPath(job, tab, at ? { ...query, at } : query);
 
 /** Keeps a value in the query string, so that a link restores it. */
 export function useParam(name: string): [string, (value: string) => void] {

@@ -52,14 +52,15 @@ interface KeyLinkProps {
   job: string;
   to: { function?: string; key: string; keyBytes?: string };
   tab?: "key" | "timeline" | "run";
+  at?: string;
 }
 
-export function KeyLink({ job, to, tab }: KeyLinkProps) {
+export function KeyLink({ job, to, tab, at }: KeyLinkProps) {
   const key = formatKey(to);
   const type = to.function?.split("#")[0]; // without the handler
   if (!key || !type) return <span class="key">{key}</span>;
   return (
-    <Link class="key" href={keyPath({ job, function: type, key }, tab)}>
+    <Link class="key" href={keyPath({ job, function: type, key }, tab, at)}>
       {key}
     </Link>
   );

@@ -7,26 +7,40 @@ import { Badge } from "../../components/Figures";
 import { KeyLink, preview } from "../../components/Value";
 import { bytes, count, sentence, time } from "../../format";
 
-/** One committed invocation, with links to the timelines of its sender and its receivers. */
-export function Invocation({ job, invocation: i }: { job: string; invocation: Schemas["Invocation"] }) {
+interface Props {
+  job: string;
+  invocation: Schemas["Invocation"];
+  /** The page that the links to the sender and the receivers open, and the checkpoint that it reads. */
+  tab: "key" | "timeline";
+  at?: string;
+  /** More facts for the header. */
+  children?: ComponentChildren;
+}
+
+/** One committed invocation, with links to its sender and its receivers. */
+export function Invocation({ job, invocation: i, tab, at, children }: Props) {
   const link = (to: { function: string; key: string }) => (
     <>
-      {to.function} <KeyLink job={job} to={to} tab="timeline" />
+      {to.function} <KeyLink job={job} to={to} tab={tab} at={at} />
     </>
   );
   return (
     <article class={`panel invocation ${i.downstream ? "downstream" : ""}`}>
       <header>
-        <strong>{time(i.time)}</strong>
+        <strong title={i.time}>{time(i.time)}</strong>
         {i.downstream ? <span>{link(i)}</span> : <Badge tone="info">{i.source}</Badge>}
         {i.handler && <Badge>{i.handler}</Badge>}
         {i.error && <Badge tone="error">failed</Badge>}
-        <span class="muted grow">{i.sender ? <>from {link(i.sender)}</> : i.origin}</span>
-        <span class="muted">checkpoint {count(i.checkpoint)}</span>
+        <span class="muted grow">
+          {i.sender && <>from {link(i.sender)} </>}
+          {i.origin}
+        </span>
+        {children}
+        {!!i.checkpoint && <span class="muted">checkpoint {count(i.checkpoint)}</span>}
       </header>
       <dl>
         <Line label="Input">
-          <Payload of={i.input} />
+          {i.redacted ? <span class="muted">hidden by omitRequests</span> : <Payload of={i.input} />}
         </Line>
         {i.states
           ?.filter((s) => s.before ?? s.after ?? s.changed)
@@ -38,7 +52,9 @@ export function Invocation({ job, invocation: i }: { job: string; invocation: Sc
                   [<Payload of={s.entry} />]
                 </>
               )}{" "}
-              {s.changed ? (
+              {i.redacted ? (
+                <span class="muted">changed</span>
+              ) : s.changed ? (
                 <Change before={s.before} after={s.after} />
               ) : (
                 <>
@@ -129,6 +145,7 @@ function Line({ label, children }: { label: string; children: ComponentChildren 
 
 function Payload({ of }: { of?: Schemas["Payload"] }) {
   if (!of?.size) return <span class="muted">{of ? "empty" : "not set"}</span>;
+  if (!of.text && !of.bytes) return <span class="muted">{bytes(of.size)}, not shown</span>;
   return (
     <>
       {of.truncated && <Badge>start of {bytes(of.size)}</Badge>}

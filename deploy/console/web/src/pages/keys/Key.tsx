@@ -6,17 +6,21 @@ import { Loaded, Panel } from "../../components/Panel";
 import { Table } from "../../components/Table";
 import { Value } from "../../components/Value";
 import { time } from "../../format";
+import { useParam } from "../../routes";
+import { History } from "./History";
 import { KeyFrame, type KeyProps } from "./KeyFrame";
 import { Restore } from "./Restore";
 import { Timers } from "./Timers";
 
 export function Key({ job }: JobProps) {
+  const [at] = useParam("at");
   return (
     <KeyFrame job={job}>
       {(address) => (
         <>
-          <States job={job} address={address} />
-          <Timers job={job} address={address} />
+          {!at && <States job={job} address={address} />}
+          {!at && <Timers job={job} address={address} />}
+          <History key={at} address={address} at={at} />
         </>
       )}
     </KeyFrame>

@@ -96,7 +96,7 @@ function Capture({ address }: { address: Address }) {
             </div>
           )}
           {newestFirst(invocations ?? []).map((i) => (
-            <Invocation key={`${i.checkpoint} ${i.sequence}`} job={address.job} invocation={i} />
+            <Invocation key={`${i.checkpoint} ${i.sequence}`} job={address.job} invocation={i} tab="timeline" />
           ))}
         </>
       )}
