@@ -99,7 +99,7 @@ func (j *Job) checkHistoryTargets(f *findings, specs map[TypeName]*FunctionSpec,
 		path := fmt.Sprintf("history.functions[%d]", i)
 		t, err := ParseTypeName(name)
 		switch spec := specs[t]; {
-		case err != nil || t.Name == Wildcard || spec == nil && j.EndpointFor(t) == nil:
+		case err != nil || t.Name == Wildcard || spec == nil && !j.mayHaveFunction(t):
 			f.add(path, didYouMean(name, names), "no module has function %.512q", name)
 		case spec == nil:
 		case spec.Workflow != nil:
