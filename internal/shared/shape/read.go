@@ -28,7 +28,7 @@ func (s *Shape) Read(value []byte) (echo []byte, cause string) {
 	if !json.Valid(value) {
 		return nil, "it is not JSON"
 	}
-	r := reader{work: maxReadWork * len(value), patterns: map[string]*regexp.Regexp{}}
+	r := reader{work: maxReadWork * len(value), patterns: map[string]*regexp.Regexp{}, keys: map[string]*Shape{}}
 	kept, cause := r.union(s.root, decode(value), "$")
 	if r.work < 0 {
 		return nil, "its type is too complex to check"
@@ -43,6 +43,7 @@ type reader struct {
 	work     int
 	skipped  int // members
 	patterns map[string]*regexp.Regexp
+	keys     map[string]*Shape // the types of maps' keys
 }
 
 // union reads a value with the form that skips the fewest members.
@@ -124,10 +125,17 @@ func (r *reader) object(f *form, object map[string]any, path string) (_ any, cau
 			return nil, path + Segment(name) + " is required"
 		}
 	}
-	kept := map[string]any{}
+	kept, members := map[string]any{}, map[string]int{}
+	for name := range object {
+		if field, ok := f.field(name); ok {
+			members[field]++
+		}
+	}
 	for _, name := range sortedKeys(object) {
 		types, declared := f.member(name)
-		switch {
+		switch field, isField := f.field(name); {
+		case isField && members[field] > 1: // the type does not say which name wins
+			r.skipped++
 		case declared:
 			kept[name], cause = r.union(types, object[name], path+union{f}.step(name))
 		case f.closed:
@@ -174,6 +182,15 @@ func (r *reader) violates(keyword, limit string, value any) bool {
 		return isArray && float64(len(items)) > bound
 	case "format":
 		return isText && formats[limit] != nil && !formats[limit].MatchString(text)
+	case "propertyNames":
+		if _, known := r.keys[limit]; !known {
+			r.keys[limit], _ = Parse([]byte(limit))
+		}
+		object, _ := value.(map[string]any)
+		return r.keys[limit] != nil && slices.ContainsFunc(sortedKeys(object), func(key string) bool {
+			_, cause := r.union(r.keys[limit].root, key, "")
+			return cause != ""
+		})
 	case "pattern":
 		if _, known := r.patterns[limit]; !known {
 			pattern, _ := decode([]byte(limit)).(string)

@@ -39,7 +39,7 @@ type operation struct {
 
 // operations returns the table from which every run is drawn.
 func operations() []operation {
-	return slices.Concat(workloads(), userOperations(), sideOperations(), faults(), settings())
+	return slices.Concat(workloads(), userOperations(), sideOperations(), walletOperations(), faults(), settings())
 }
 
 func workloads() []operation {
@@ -105,13 +105,6 @@ func sideOperations() []operation {
 		{name: "lateCompatibility", percent: 30, needs: []string{"releases"}},
 		// Weir refuses to accept fields during a rolling upgrade.
 		{name: "renames", percent: 35, needs: []string{"releases"}, excludes: []string{"older"}, paths: []string{"rename accepted"}},
-
-		// It turns on the checks of deployments, for which workflows would need a sandbox.
-		{name: "deposits", percent: 5, job: wallets(), times: [2]int{4, 10}, do: onceEstablished((*world).deposit), offline: true, weight: 2,
-			excludes: append([]string{"runs", "invoices", "older"}, heavy...), ownModel: true, prepare: (*plan).prepareSideJob, complete: (*world).walletsComplete},
-		{name: "typeReleases", percent: 100, needs: []string{"deposits"}, times: [2]int{2, 4}, do: whenIdle((*world).releaseWallets),
-			paths: []string{"loss of a field refused", "replica with other types", "accepted field dropped"}},
-		{name: "walletRestarts", percent: 50, needs: []string{"deposits"}, times: [2]int{1, 3}, do: disturb(walletsJob)},
 
 		{name: "invoices", percent: 6, job: invoices(), times: [2]int{4, 10}, do: onceEstablished((*world).issueInvoice), offline: true, weight: 3,
 			excludes: heavy, ownModel: true, prepare: (*plan).prepareSideJob, complete: (*world).invoicesSettled},

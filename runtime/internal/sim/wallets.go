@@ -28,6 +28,17 @@ const (
 // walletModel belongs to the scheduler's goroutine.
 type walletModel struct{ deposits, releases int }
 
+func walletOperations() []operation {
+	return []operation{
+		// It turns on the checks of deployments, for which workflows would need a sandbox.
+		{name: "deposits", percent: 5, job: wallets(), times: [2]int{4, 10}, do: onceEstablished((*world).deposit), offline: true, weight: 2,
+			excludes: []string{"runs", "invoices", "older", "parcels", "samples", "restores"}, ownModel: true, prepare: (*plan).prepareSideJob, complete: (*world).walletsComplete},
+		{name: "typeReleases", percent: 100, needs: []string{"deposits"}, times: [2]int{2, 4}, do: whenIdle((*world).releaseWallets),
+			paths: []string{"loss of a field refused", "replica with other types", "accepted field dropped"}},
+		{name: "walletRestarts", percent: 50, needs: []string{"deposits"}, times: [2]int{1, 3}, do: disturb(walletsJob)},
+	}
+}
+
 func wallets() *sideJob {
 	return &sideJob{
 		name: walletsJob, topic: depositsTopic, target: walletType,

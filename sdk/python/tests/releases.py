@@ -13,6 +13,7 @@ _FIELDS: dict[str, dict[str, object]] = {
     "tier": {"cents": (int, 0), "tier": (str, "basic")},
     "renamed": {"balance": (int, 0)},
     "aliased": {"balance": (int, _OLD_NAME)},
+    "both": {"cents": (int, 0), "balance": (int, 0)},
     "narrowed": {"cents": (int, Field(0, le=50))},
 }
 release = os.environ.get("RELEASE", "first")

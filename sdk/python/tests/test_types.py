@@ -12,12 +12,19 @@ from pathlib import Path
 from typing import Annotated, Any, Literal
 
 import pytest
-from pydantic import BaseModel, ConfigDict, Field, model_validator
-from world import HERE, Process, World, until
+from pydantic import AwareDatetime, BaseModel, ConfigDict, Field, model_validator
+from world import HERE, JOB, Process, World, until
 
 from weir import _codec, _schema
 
 DESCRIBED = f"protocol: weir\n  describe: {sys.executable} -B -m weir describe main:app"
+INGRESS = """---
+kind: io.statefun.kafka.v1/ingress
+spec:
+  id: credits
+  address: embedded
+  topics: [{topic: credits, create: true, targets: ["shop/account#credit"]}]
+"""
 TIER = "unread $.tier in state account of shop/account"
 
 
@@ -64,6 +71,8 @@ def test_schemas() -> None:
     assert schema(Literal["b", "a"]) == {"type": "string", "enum": ["a", "b"]}
     assert schema(Color)["$defs"]["0"] == {"type": "string", "enum": ["red"]}
     assert schema(int | str) == schema(str | int)
+    assert schema(dict[Color, int])["propertyNames"]["enum"] == ["red"]
+    assert schema(AwareDatetime) != schema(datetime)
     assert schema(dict[str, Any]) == {"type": "object", "additionalProperties": {}}
     assert schema(tuple[int, ...])["items"] == {"type": "integer"}
     assert schema(Node)["$defs"]["0"] == {
@@ -191,3 +200,25 @@ def test_describing_starts_no_server(tmp_path: Path) -> None:
     command = sys.executable, "-m", "weir", "describe", "main:app"
     done = subprocess.run(command, cwd=tmp_path, capture_output=True, timeout=60)
     assert done.returncode == 1 and b"__main__" in done.stderr
+
+
+def test_an_alias_does_not_hide_a_second_stored_field(r: Releases) -> None:
+    r.deploy("both")
+    r.serve("both")
+    assert r.add(1) == 101
+    with pytest.raises(AssertionError, match=r"unread \$.cents in state"):
+        r.deploy("aliased")
+
+
+def test_a_field_of_records_needs_acceptance(tmp_path: Path) -> None:
+    project = tmp_path / "source"
+    project.mkdir()
+    shutil.copy(HERE / "releases.py", project / "main.py")
+    text = JOB % ("counter", "shop/*", 8000, "/", DESCRIBED) + INGRESS
+    (project / "module.yaml").write_text(text)
+    with World(tmp_path, dev=project) as w, pytest.MonkeyPatch.context() as patch:
+        patch.setenv("RELEASE", "renamed")
+        with pytest.raises(AssertionError, match=r"records of ingress.*read \$.cents"):
+            w.weir("deploy", "project")
+        patch.setenv("RELEASE", "aliased")
+        w.weir("deploy", "project")

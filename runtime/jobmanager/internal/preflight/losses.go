@@ -19,6 +19,7 @@ const (
 	keepFields       = "to keep a field in a migration, copy it in the conversion"
 	keepRemoteValues = "to keep stored values, keep their states and types, and give a renamed field its former name as an alias; see weir help python"
 	convertValues    = "accepting this does not remove those values: a handler that reads one fails until it is replaced, unless a validator with mode=\"before\" converts it; to start over, give the state a new name"
+	keepInput        = "to keep reading a renamed field of records, give it its former name as an alias; see weir help python"
 	keepMessages     = "to keep pending messages, keep their handler and its input type until they are delivered"
 )
 
@@ -48,6 +49,7 @@ func checkLosses(ctx context.Context, c *Change, report *Report) error {
 		} else {
 			l.summarize()
 		}
+		findIgnoredInput(c, v)
 	}
 	if err := findLostCalls(ctx, c, v); err != nil {
 		v.fail(err, c.strict() && ctx.Err() == nil)

@@ -141,6 +141,31 @@ func (d *decoder) echo(v keyedValue) (echo []byte, cause string) {
 	return v.value, cause
 }
 
+// findIgnoredInput reports the fields that the described targets of ingresses stop reading. No check
+// can see the records that are not read or written yet, so these need acceptance whatever is stored.
+func findIgnoredInput(c *Change, v *verdict) {
+	current, next := checkedFunctions(c.Current), checkedFunctions(c.Next)
+	for i := range c.Next.Ingresses {
+		in := &c.Next.Ingresses[i]
+		for _, topic := range in.Topics {
+			for _, t := range topic.Targets {
+				if !current[t].described() || !next[t].described() {
+					continue
+				}
+				handler := topic.Handlers[t.String()]
+				before, after := sample{function: current[t], handler: handler}, sample{function: next[t], handler: handler}
+				for _, path := range shape.Compare(before.decoder().shape, after.decoder().shape).Removed {
+					loss := after.lossOf(deployplan.LossUnread, path)
+					if !slices.ContainsFunc(v.report.Losses, func(l deployplan.Loss) bool { return l.Name == deployplan.NameOf(&loss) }) {
+						v.add(loss, fmt.Sprintf("records of ingress %s: this version of %s does not read %s, which unread and later records may have", in.ID, t, path), true)
+						v.advise(keepInput)
+					}
+				}
+			}
+		}
+	}
+}
+
 // DroppedFields returns the fields that the services of an accepted change may erase: those whose loss
 // its plan reports, and those that only the current types declare. Values can get one of the latter
 // between the check and the switch.

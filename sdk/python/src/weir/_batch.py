@@ -3,7 +3,6 @@
 import asyncio
 import math
 import time
-from collections.abc import Collection
 from concurrent.futures import Future
 from typing import TYPE_CHECKING, Any
 
@@ -114,15 +113,18 @@ class Batch:
                 effects.append(integer(CAUSE, self.at - 1))
             self._before = self.stored.copy(), len(self.written), len(effects)
 
-    def drop(self, state: _state.State) -> Collection[str]:
-        """Returns the stored fields that the deployment lets a write remove."""
-        if self.described is None:
-            return ()
-        aliases = self.described.aliases[state]
-        if not self.drops:
-            return aliases
-        drops = (dict(fields(data)) for data in self.drops)
-        return aliases | {d[2].decode() for d in drops if d[1] == state.name}
+    def check_fields(
+        self, state: _state.State, stored: bytes, kept: bytes | None
+    ) -> None:
+        """Is `State.check_fields` with the losses and aliases of the deployment.
+
+        `kept` is the dump of the stored value, if the handler has read it.
+        """
+        if stored != kept:
+            drops = (dict(fields(data)) for data in self.drops)
+            accepted = [d[2].decode() for d in drops if d[1] == state.name]
+            aliases = self.described.aliases[state] if self.described else ()
+            state.check_fields(stored, accepted, aliases)
 
     def result(self) -> bytes:
         """Returns the response if no message has failed."""

@@ -268,5 +268,5 @@ class Context:
             if self._read_only:
                 raise RuntimeError(f"a read-only handler has changed {state.label}")
             if live.stored is not None:
-                state.check_fields(live.stored, live.snapshot, self._batch.drop(state))
+                self._batch.check_fields(state, live.stored, live.snapshot)
             self._store(state, live.value)

@@ -16,6 +16,7 @@ from pydantic_core import to_jsonable_python
 from weir._codec import Codec
 
 Schema = dict[str, Any]
+Aliases = set[tuple[str, str]]  # a name that is only read, and the one that is written
 _Core = Mapping[str, Any]  # a node of pydantic's core schema
 
 _SCALARS: dict[str, Schema] = {
@@ -42,6 +43,7 @@ _BOUNDS = {
 _LENGTHS = {"min_length": "minLength", "max_length": "maxLength", "pattern": "pattern"}
 _SIZES = {"min_length": "minItems", "max_length": "maxItems"}
 _LIMITS = {"int": _BOUNDS, "float": _BOUNDS, "decimal": _BOUNDS, "str": _LENGTHS}
+_ZONES = {"aware": r"([Zz]|[+-]\d\d:?\d\d)$", "naive": r"(^|[Tt ])[\d:.]+$"}
 _KINDS = {
     type(None): "null",
     bool: "boolean",
@@ -53,10 +55,10 @@ _KINDS = {
 _WRAPPERS = {"json-or-python": "json_schema", "lax-or-strict": "lax_schema"}
 
 
-def describe(codec: Codec) -> tuple[Schema, set[str]]:
-    """Returns the schema, and the other names under which it reads fields."""
+def describe(codec: Codec, *, stored: bool = False) -> tuple[Schema, Aliases]:
+    """Returns the schema and its aliases. A stored type lacks its excluded fields."""
     codec.adapter.rebuild()  # it may have referred to a later class
-    builder = _Builder()
+    builder = _Builder(stored)
     schema = builder.schema(codec.adapter.core_schema)
     return schema | ({"$defs": builder.defs} if builder.defs else {}), builder.aliases
 
@@ -88,9 +90,10 @@ def _listed(values: list[Any]) -> Schema:
 
 
 class _Builder:
-    def __init__(self) -> None:
+    def __init__(self, stored: bool) -> None:
+        self._stored = stored
         self.defs: dict[str, Schema] = {}  # the classes, numbered in the order of use
-        self.aliases: set[str] = set()
+        self.aliases: Aliases = set()
         self._numbers: dict[str, str] = {}
         self._shared: dict[str, _Core] = {}
 
@@ -108,6 +111,8 @@ class _Builder:
 
     def _inline(self, core: _Core) -> Schema:
         kind = core["type"]
+        if zone := _ZONES.get(core.get("tz_constraint", "")):
+            return _SCALARS[kind] | {"pattern": zone}
         if kind in _SCALARS:
             return _SCALARS[kind] | _limits(core, _LIMITS.get(kind, {}))
         match kind:
@@ -133,7 +138,8 @@ class _Builder:
                 return self._tuple(core)
             case "dict" | "counter" | "ordered-dict" | "frozendict":
                 values = self.schema(core.get("values_schema"))
-                return {"type": "object", "additionalProperties": values}
+                keys = self._keys(core.get("keys_schema", {"type": "any"}))
+                return {"type": "object", "additionalProperties": values} | keys
             case "model" | "dataclass" if not core.get("root_model"):
                 fields = core["schema"]
                 while "fields" not in fields:  # skips the class's validators
@@ -146,6 +152,13 @@ class _Builder:
             case "json":
                 return {"type": "string"}
         return self.schema(core.get(_WRAPPERS.get(kind, "schema")))
+
+    def _keys(self, core: _Core) -> Schema:
+        keys = self._inline(self._shared.get(core.get("schema_ref", ""), core))
+        if keys.get("type") == "integer":
+            keys = {"type": "string", "pattern": r"^-?\d+$"}
+        narrows = keys.get("type") == "string" and len(keys) > 1
+        return {"propertyNames": keys} if narrows else {}
 
     def _tuple(self, core: _Core) -> Schema:
         items = [self.schema(item) for item in core["items_schema"]]
@@ -162,6 +175,8 @@ class _Builder:
         properties, required = {}, []
         aliases: dict[str, str] = {}
         for name, field in sorted(fields.items()):
+            if self._stored and field.get("serialization_exclude"):
+                continue
             alias = field.get("validation_alias", [])
             paths = [[alias]] if isinstance(alias, str) else alias
             if paths and not isinstance(paths[0], list):
@@ -177,7 +192,7 @@ class _Builder:
         schema = {"type": "object", "properties": properties, "required": required}
         if aliases:
             schema["x-aliases"] = aliases
-            self.aliases |= aliases.keys()
+            self.aliases |= aliases.items()
         extra = core.get("extra_behavior") or config.get("extra_fields_behavior")
         if extra in ("allow", "forbid"):
             schema["additionalProperties"] = extra == "allow"

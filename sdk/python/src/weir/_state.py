@@ -13,6 +13,7 @@ if TYPE_CHECKING:
     from weir._context import Context
 
 T = TypeVar("T")
+_Aliases = Collection[tuple[str, str]]  # see _schema.Aliases
 MILLISECOND = timedelta(milliseconds=1)
 _MAX_NAME_BYTES = 1024
 _TYPE_NAMES = {
@@ -35,16 +36,21 @@ class Options(TypedDict, total=False):
     drop: Collection[str]
 
 
-def _lost_fields(stored: Any, kept: Any, drop: Collection[str]) -> Iterator[str]:
+def _lost_fields(
+    stored: Any, kept: Any, drop: Collection[str], aliases: _Aliases
+) -> Iterator[str]:
     if isinstance(stored, dict) and isinstance(kept, dict):
         for name, value in stored.items():
             if name in kept:
-                yield from _lost_fields(value, kept[name], drop)
-            elif name not in drop:
+                yield from _lost_fields(value, kept[name], drop, aliases)
+            elif name not in drop and not any(
+                alias == name and new in kept and new not in stored
+                for alias, new in aliases
+            ):
                 yield name
     elif isinstance(stored, list) and isinstance(kept, list):
         for pair in zip(stored, kept, strict=False):
-            yield from _lost_fields(*pair, drop)
+            yield from _lost_fields(pair[0], pair[1], drop, aliases)
 
 
 class State:
@@ -135,15 +141,12 @@ class State:
         return True
 
     def check_fields(
-        self, stored: bytes, kept: bytes | None, accepted: Collection[str]
+        self, stored: bytes, accepted: Collection[str], aliases: _Aliases
     ) -> None:
         """Refuses to overwrite fields that the declared type does not read.
 
-        `kept` is the dump of the stored value, if the handler has read it. `accepted`
-        adds to `drop`.
+        `accepted` adds to `drop`.
         """
-        if stored == kept:
-            return
         try:
             value = self._read(stored)
         except ValueError:
@@ -154,7 +157,9 @@ class State:
             kept = self.codec.dump(value, by_alias)
             if stored == kept:
                 return
-            lost.append([*_lost_fields(from_json(stored), from_json(kept), drop)])
+            lost.append(
+                [*_lost_fields(from_json(stored), from_json(kept), drop, aliases)]
+            )
             if not lost[-1]:
                 return
         for name in min(lost, key=len):

@@ -13,8 +13,7 @@ class Types:
     """The description of an application, and the hash that identifies it."""
 
     def __init__(self, functions: Mapping[str, Mapping[bytes, Handler]]) -> None:
-        # For each state, the stored fields that a write replaces with other names.
-        self.aliases: dict[_state.State, set[str]] = {}
+        self.aliases: dict[_state.State, _schema.Aliases] = {}
         described: dict[str, Any] = {
             "functions": [
                 {
@@ -38,7 +37,9 @@ class Types:
             }
             self.aliases[state] = set()
             if state.codec.base is not bytes:
-                entry["schema"], self.aliases[state] = _schema.describe(state.codec)
+                entry["schema"], self.aliases[state] = _schema.describe(
+                    state.codec, stored=True
+                )
                 if state.optional and state.is_json:
                     entry["optional"] = True
             states.append(entry)
