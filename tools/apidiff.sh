@@ -3,7 +3,7 @@
 # which passed this check against the earlier ones.
 set -eu
 
-release=${1:-edcab2af}
+release=${1:-e2efe1b3}
 module=$(go list -m)
 baseline=$PWD/.cache/api-$release
 apidiff=$(go tool -modfile=tools/lint/go.mod -n apidiff)

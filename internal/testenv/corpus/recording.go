@@ -16,6 +16,7 @@ const (
 // releases are in order.
 var releases = []struct{ version, commit string }{
 	{"0.1.0", "956d86a6"}, {"0.2.0", "0aea85b1"}, {"0.3.0", "89cca49c"}, {"0.4.0", "316b0c7a"}, {"0.5.0", "edcab2af"},
+	{"0.6.0", "e2efe1b3"},
 }
 
 // Results has the outcome of each row, by the ID of its case.
