@@ -41,10 +41,10 @@ type shape struct {
 	fetch int // records of a fetch, at most pollRecords
 }
 
-func benchEngine(b *testing.B, module loaded, s shape) {
-	t := benchTaskOf(b, functions.AtLeastOnce, newDrawn(s), module, &module.Description)
+// fetcher returns a function that runs the records of one fetch.
+func fetcher(b *testing.B, t *testTask) func() {
 	fetches := 0
-	fetch := func() {
+	return func() {
 		if err := t.turn(); err != nil {
 			b.Fatal(err)
 		}
@@ -59,6 +59,11 @@ func benchEngine(b *testing.B, module loaded, s shape) {
 			t.state.Seal().Release()
 		}
 	}
+}
+
+func benchEngine(b *testing.B, module loaded, s shape) {
+	t := benchTaskOf(b, functions.AtLeastOnce, newDrawn(s), module, &module.Description)
+	fetch := fetcher(b, t)
 	for range s.keys/s.fetch + 1 { // newDrawn begins with each key once
 		fetch()
 	}

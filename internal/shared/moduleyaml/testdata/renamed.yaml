@@ -5,6 +5,7 @@ spec:
   delivery: at-least-once
   checkpoints: {aligned: true, interval: 90s}
   restorePoints: {every: 5m, keepFor: 168h}
+  history: {functions: [shop/order], last: 5, keepFor: 1h}
   http:
     calls: false
     auth: {issuer: "https://login.example.com", audience: shop, audienceClaim: azp, keysUrl: "https://127.0.0.1/keys"}
