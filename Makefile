@@ -150,8 +150,12 @@ test-go-client: build ## an unchanged Go API client in workflows, with a long an
 	sh tools/test-go-client.sh
 
 .PHONY: test-python
-test-python: build .cache/release-e2efe1b3/weir ## the Python SDK: its wheel, linters and tests, also against a server under kill -9; needs Python 3.11 and a full clone
+test-python: build ## the Python SDK: its wheel, linters and tests, also against a server under kill -9; needs Python 3.11
 	sh tools/test-python.sh
+
+.PHONY: test-python-mixed
+test-python-mixed: build .cache/release-e2efe1b3/weir ## the Python SDK and the server, each with the other from release 0.6.0; needs a full clone
+	sh tools/test-python.sh -k 0.6.0
 
 .PHONY: test-statefun
 test-statefun: build ## remote functions on StateFun's own SDKs, under kill -9; needs Python 3, Node.js, a JDK and Maven

@@ -4,7 +4,7 @@
 set -eu
 cd "$(dirname "$0")/.."
 export WEIR_BIN="${WEIR_BIN:-$PWD/bin/weir}" PYTHONDONTWRITEBYTECODE=1
-export WEIR_PREVIOUS_BIN="${WEIR_PREVIOUS_BIN:-$PWD/.cache/release-e2efe1b3/weir}" # 0.6.0; make test-python builds it
+export WEIR_PREVIOUS_BIN="${WEIR_PREVIOUS_BIN:-$PWD/.cache/release-e2efe1b3/weir}" # 0.6.0; make test-python-mixed builds it
 sdk=$PWD/sdk/python
 cache=${XDG_CACHE_HOME:-$HOME/.cache}/weir-python
 bin=$cache/venv/bin
@@ -32,4 +32,4 @@ $mypy "$sdk/src" "$sdk"/tests/*.py "$work/counter"
 $mypy examples/risk
 
 (cd "$work/counter" && "$bin/python" -m pytest -q -p no:cacheprovider)
-"$bin/python" -m pytest -q -p no:cacheprovider "$@" "$sdk/tests"
+"$bin/python" -m pytest -q -p no:cacheprovider -k "not 0.6.0" "$@" "$sdk/tests"

@@ -15,7 +15,7 @@ from typing import Any
 
 HERE = Path(__file__).parent
 WEIR = os.environ.get("WEIR_BIN") or "weir"
-# Release 0.6.0. `make test-python` builds it.
+# Release 0.6.0. `make test-python-mixed` builds it.
 PREVIOUS = os.environ.get("WEIR_PREVIOUS_BIN") or "weir-0.6.0"
 JOB = """kind: weir.v1/job
 spec: {name: %s, compatibility: 0.6.0, config: {fee: "3"}}
