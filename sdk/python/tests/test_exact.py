@@ -283,3 +283,9 @@ def test_the_harness_refuses_what_a_server_would() -> None:
     for step, size in (h.invoke, 4097), (h.send, 32257):
         with pytest.raises(ValueError, match="key is longer"):
             step("t/f#h", "k" * size)
+
+
+def test_a_repeated_hour_gets_the_advice_about_zones() -> None:
+    at = datetime(2026, 10, 25, 2, 30, fold=1, tzinfo=BERLIN)
+    with pytest.raises(ValueError, match="astimezone"):
+        weir.value("at", datetime, default=at)

@@ -9,7 +9,7 @@ import functools
 import marshal
 from collections import deque
 from collections.abc import Iterable
-from datetime import tzinfo
+from datetime import datetime, tzinfo
 from decimal import Decimal
 from enum import Enum
 from typing import Any, Literal, get_origin
@@ -69,6 +69,8 @@ def compare(value: Any, copy: Any, *, keep_defaults: bool = False) -> Unset:
         return {}
     if kind is Decimal and value.is_finite() and value == copy:
         return {}  # only the user's own serializer can have changed the trailing zeros
+    if isinstance(value, datetime) and value.fold and value.tzinfo:
+        compare(value.tzinfo, copy.tzinfo)  # a repeated hour is lost with its zone
     if _same_plain_data(value, copy):
         return {}
     unset = {}
