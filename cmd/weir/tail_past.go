@@ -48,9 +48,7 @@ func (t *tail) printPast(ctx context.Context, function functions.TypeName, key s
 // explain writes to standard error what a history lacks. It is an error if there can be no entries.
 func (t *tail) explain(past *jobmanager.KeyHistory) error {
 	switch {
-	case past.Recording:
-	case len(past.Entries) > 0:
-		t.shell.warn(fmt.Sprintf("history is off for %s, so later invocations are missing", past.Function))
+	case past.Recording || len(past.Entries) > 0:
 	case past.Setup != "":
 		return fmt.Errorf("%s has no history; add this to module.yaml and deploy the job:\n%s", past.Function, strings.TrimSpace(past.Setup))
 	case past.Unsupported != "":

@@ -42,10 +42,16 @@ func (p *Past) Gone(i int) uint64 {
 	return max(next, previous+1) - previous - 1
 }
 
+// Interrupted reports whether history has been off since the key's last recorded invocation.
+func (p *Past) Interrupted(period int) bool {
+	return p.Head.Period != 0 && int(p.Head.Period) != period
+}
+
 // CompleteSince returns the time after which no entry is missing, or the zero time if the latest
-// ones may be. whole is true if none is known to be missing before that time either.
-func (p *Past) CompleteSince(recording bool) (since time.Time, whole bool) {
-	if !recording || p.Head.Skipped > 0 || p.Gone(len(p.Entries)) > 0 {
+// ones may be. whole is true if none is known to be missing before that time either. period is the
+// function's in functions.Dictionary.History.
+func (p *Past) CompleteSince(period int) (since time.Time, whole bool) {
+	if period <= 0 || p.Interrupted(period) || p.Head.Skipped > 0 || p.Gone(len(p.Entries)) > 0 {
 		return since, false
 	}
 	for i, e := range slices.Backward(p.Entries) {

@@ -33,16 +33,20 @@ func Read(ctx context.Context, h *master.Handle, c *snapshots.Snapshot, spec *fu
 		Checkpoint: c.Manifest.Number, Age: statequery.AgeMillis(c.Manifest.Time),
 	}
 	function, _ := functions.UserAddress(spec.Type, []byte(key))
-	job := c.Job
+	names := &c.Dictionary
 	if c.Version != nil {
-		job = &c.Version.Job
+		names = &c.Version.Dictionary
 	}
-	_, view.Recording = job.HistoryOf(function)
+	period := names.History[function.String()]
+	view.Recording = period > 0
 	if _, on := h.Spec().HistoryOf(function); !on && !view.Recording {
 		view.Setup, view.Unsupported = setup(h.Spec(), function, spec)
 	}
-	view.CompleteSince, _ = past.CompleteSince(view.Recording)
+	view.CompleteSince, _ = past.CompleteSince(period)
 	view.Entries = describe(past, view.KeyAddress, c.Manifest.Time)
+	if past.Interrupted(period) {
+		view.Entries = append(view.Entries, interruption(c.Manifest.Time))
+	}
 	if c.Manifest.UID == h.UID && (view.Recording || len(view.Entries) > 0) {
 		view.Entries = withRestores(view.Entries, info.Record, c.Manifest.Number)
 	}
@@ -87,7 +91,7 @@ func describe(past *history.Past, address wire.KeyAddress, end time.Time) []Hist
 	for i, e := range past.Entries {
 		gaps(e.Began(), past.Gone(i), e.Skipped)
 		if e.Interrupted {
-			entries = append(entries, HistoryEntry{Kind: "gap", Time: e.Began(), Text: "Invocations may be missing, because history may have been off."})
+			entries = append(entries, interruption(e.Began()))
 		}
 		entry, isMarker := markers[e.Outcome]
 		if !isMarker {
@@ -98,6 +102,10 @@ func describe(past *history.Past, address wire.KeyAddress, end time.Time) []Hist
 	}
 	gaps(end, past.Gone(len(past.Entries)), past.Head.Skipped)
 	return entries
+}
+
+func interruption(at time.Time) HistoryEntry {
+	return HistoryEntry{Kind: "gap", Time: at, Text: "History was off, so invocations may be missing."}
 }
 
 func invocation(e *history.Entry, address wire.KeyAddress) HistoryEntry {

@@ -66,8 +66,7 @@ func (s *source) addHistories(rows *sqlquery.Rows, group stored.Group) error {
 }
 
 func (s *source) addHistory(rows *sqlquery.Rows, function functions.TypeName, key []byte, past *history.Past) error {
-	_, recording := s.job.HistoryOf(function)
-	since, whole := past.CompleteSince(recording)
+	since, whole := past.CompleteSince(s.Dictionary.History[function.String()])
 	for _, e := range past.Entries {
 		rows.Optional(function.String())
 		rows.Text(key)

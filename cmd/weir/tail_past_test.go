@@ -1,0 +1,102 @@
+package main
+
+import (
+	"errors"
+	"net/http/httptest"
+	"os"
+	"path/filepath"
+	"regexp"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/weir-run/weir/deploy"
+	"github.com/weir-run/weir/functions"
+	"github.com/weir-run/weir/runtime/runtimetest"
+)
+
+// TestHistoryTranscript follows a key through a bad version, its rollback and a pause of the job.
+func TestHistoryTranscript(t *testing.T) {
+	c := runtimetest.New(t, nil)
+	for version, discount := range map[string]int64{"v1": 5, "v2": 10} {
+		c.Modules[version] = runtimetest.Module{{Type: "t/order", States: []string{"discount:int64"}, Run: func(call *runtimetest.Call) error {
+			if string(call.Value) == "crash" {
+				return errors.New("out of stock")
+			}
+			call.SetInt(0, call.Int(0)+discount)
+			call.Send("t/audit", "log", call.Value)
+			call.Reply([]byte("ok"))
+			return nil
+		}}, {Type: "t/audit", Run: func(*runtimetest.Call) error { return nil }}}
+	}
+	c.Start()
+	c.Ready()
+	api, err := deploy.New(deploy.Config{}, c.Jobs)
+	if err != nil {
+		t.Fatal(err)
+	}
+	server := httptest.NewServer(api)
+	defer server.Close()
+
+	s, undo := newStage(t), ""
+	varying, undoHint := regexp.MustCompile(`(point|--at|checkpoint) \d+|\d{4}-\d\d-\d\d [\d:]+`), regexp.MustCompile(`Read it with --at (\d+)`)
+	replayScript(t, "testdata/history.txt", func(args []string) string {
+		switch args[0] {
+		case "deploy":
+			job := c.Job("shop", args[1], 1)
+			job.RestorePoints.KeepInput, job.Egresses, job.Modules[0].DeadLetter, job.StoreDeadLetters = true, nil, "", true
+			if len(args) > 2 {
+				job.History = functions.History{Functions: args[2:], HistoryLimit: functions.HistoryLimit{Last: 3, KeepFor: time.Hour}}
+			}
+			c.Deploy(job)
+			return ""
+		case "call":
+			c.Call("t/order", args[1], args[2])
+			return ""
+		}
+		quiet := args[0] == "quietly"
+		if quiet {
+			args = args[1:]
+		}
+		if args[len(args)-1] == "UNDO" {
+			args[len(args)-1] = undo
+		}
+		text := s.transcript(t, append(args, "--server", server.URL))
+		if quiet && !strings.Contains(text, "[exit") {
+			return ""
+		}
+		if found := undoHint.FindStringSubmatch(text); found != nil {
+			undo = found[1]
+		}
+		return strings.ReplaceAll(varying.ReplaceAllString(text, "$1 N"), "\n N", "\nTIME")
+	})
+}
+
+func TestHistoryValuesNeedDeployer(t *testing.T) {
+	s := newSecured(t)
+	yaml, err := os.ReadFile(filepath.Join(s.dir, "module.yaml"))
+	s.check(err)
+	write(t, s.dir, "module.yaml", strings.Replace(string(yaml), "namespace: ads}", "namespace: ads, history: {functions: [ads/count], last: 2}}", 1))
+	s.startServer("")
+	s.weir(firstToken, "deploy", "billing")
+	viewer, deployer := s.token("viewer", "ads"), s.token("deployer", "ads")
+	for _, key := range []string{"ann", "bob", "bob", "bob"} {
+		s.weir(firstToken, "invoke ads/count "+key+" s3cret", "")
+	}
+	s.weir(firstToken, "savepoints create billing --name backup", "backup")
+	for _, line := range []string{"tail ads/count ann --past", "tail ads/count ann --past --at backup"} {
+		s.weir(deployer, line, "ads/count ann  from http  version 1\n  input   s3cret")
+		s.weir(viewer, line, `need the role deployer.*input   \(6 B\)`)
+		if out := s.weir(viewer, line+" -o json", `"size":6`); strings.Contains(out, "s3cret") {
+			t.Errorf("a viewer sees the input: %s", out)
+		}
+		s.weir(s.token("admin", "shop"), line+" --job billing", "error: no such")
+	}
+	for _, at := range []string{"", " --at backup"} {
+		s.weir(viewer, "sql billing"+at+" 'SELECT function, key, sequence, outcome, gaps, complete_since <= time FROM history ORDER BY key, sequence' -o csv",
+			`\n"ads/count","ann",1,"succeeded",0,1\n"ads/count","bob",2,"succeeded",1,1\n"ads/count","bob",3,"succeeded",1,1\n$`)
+	}
+	if out := s.weir(viewer, "sql billing 'SELECT * FROM history'", "bob"); strings.Contains(out, "s3cret") {
+		t.Errorf("SQL shows the input: %s", out)
+	}
+}
