@@ -77,7 +77,7 @@ func (d *Dictionary) Rename(older *Dictionary) (renamed Dictionary, ok bool) {
 
 // Without is the dictionary of a version that never ran, for those after it: what it has added or changed has no values, and its names are free. Its numbers are not.
 func (d *Dictionary) Without(before *Dictionary) Dictionary {
-	next := Dictionary{Functions: d.Functions, States: slices.Clone(d.States), Types: slices.Clone(d.Types), DroppedFields: d.DroppedFields, History: d.History}
+	next := Dictionary{Functions: d.Functions, States: slices.Clone(d.States), Types: slices.Clone(d.Types), DroppedFields: d.DroppedFields, History: before.History}
 	for i := copy(next.States, before.States); i < len(next.States); i++ {
 		next.States[i].State = FormerName(next.States[i].State, "")
 	}

@@ -13,6 +13,7 @@ import (
 	"github.com/weir-run/weir/deploy"
 	"github.com/weir-run/weir/functions"
 	"github.com/weir-run/weir/runtime/runtimetest"
+	"github.com/weir-run/weir/sdk/abi"
 )
 
 // TestHistoryTranscript follows a key through a bad version, its rollback and a pause of the job.
@@ -20,8 +21,12 @@ func TestHistoryTranscript(t *testing.T) {
 	c := runtimetest.New(t, nil)
 	for version, discount := range map[string]int64{"v1": 5, "v2": 10} {
 		c.Modules[version] = runtimetest.Module{{Type: "t/order", States: []string{"discount:int64"}, Run: func(call *runtimetest.Call) error {
-			if string(call.Value) == "crash" {
+			switch string(call.Value) {
+			case "crash":
 				return errors.New("out of stock")
+			case "refund":
+				call.Effect(abi.Op{Kind: abi.Respond, Ext: abi.AppendHeader(nil, abi.HeaderStatus, []byte("402")), Value: []byte("unpaid")})
+				return nil
 			}
 			call.SetInt(0, call.Int(0)+discount)
 			call.Send("t/audit", "log", call.Value)
@@ -39,7 +44,8 @@ func TestHistoryTranscript(t *testing.T) {
 	defer server.Close()
 
 	s, undo := newStage(t), ""
-	varying, undoHint := regexp.MustCompile(`(point|--at|checkpoint) \d+|\d{4}-\d\d-\d\d [\d:]+`), regexp.MustCompile(`Read it with --at (\d+)`)
+	numbers, times := regexp.MustCompile(`(point|--at|checkpoint) \d+`), regexp.MustCompile(`\d{4}-\d\d-\d\d [\d:]+`)
+	undoHint := regexp.MustCompile(`Read it with --at (\d+)`)
 	replayScript(t, "testdata/history.txt", func(args []string) string {
 		switch args[0] {
 		case "deploy":
@@ -58,8 +64,8 @@ func TestHistoryTranscript(t *testing.T) {
 		if quiet {
 			args = args[1:]
 		}
-		if args[len(args)-1] == "UNDO" {
-			args[len(args)-1] = undo
+		for i := range args {
+			args[i] = strings.ReplaceAll(args[i], "UNDO", undo)
 		}
 		text := s.transcript(t, append(args, "--server", server.URL))
 		if quiet && !strings.Contains(text, "[exit") {
@@ -68,7 +74,7 @@ func TestHistoryTranscript(t *testing.T) {
 		if found := undoHint.FindStringSubmatch(text); found != nil {
 			undo = found[1]
 		}
-		return strings.ReplaceAll(varying.ReplaceAllString(text, "$1 N"), "\n N", "\nTIME")
+		return numbers.ReplaceAllString(times.ReplaceAllString(text, "TIME"), "$1 N")
 	})
 }
 
@@ -79,9 +85,9 @@ func TestHistoryValuesNeedDeployer(t *testing.T) {
 	write(t, s.dir, "module.yaml", strings.Replace(string(yaml), "namespace: ads}", "namespace: ads, history: {functions: [ads/count], last: 2}}", 1))
 	s.startServer("")
 	s.weir(firstToken, "deploy", "billing")
-	viewer, deployer := s.token("viewer", "ads"), s.token("deployer", "ads")
+	viewer, deployer, outsider := s.token("viewer", "ads"), s.token("deployer", "ads"), s.token("admin", "shop")
 	for _, key := range []string{"ann", "bob", "bob", "bob"} {
-		s.weir(firstToken, "invoke ads/count "+key+" s3cret", "")
+		s.weir(firstToken, "invoke ads/count "+key+" s3cret --namespace ads", "")
 	}
 	s.weir(firstToken, "savepoints create billing --name backup", "backup")
 	for _, line := range []string{"tail ads/count ann --past", "tail ads/count ann --past --at backup"} {
@@ -90,7 +96,7 @@ func TestHistoryValuesNeedDeployer(t *testing.T) {
 		if out := s.weir(viewer, line+" -o json", `"size":6`); strings.Contains(out, "s3cret") {
 			t.Errorf("a viewer sees the input: %s", out)
 		}
-		s.weir(s.token("admin", "shop"), line+" --job billing", "error: no such")
+		s.weir(outsider, line+" --job billing", "error: no such")
 	}
 	for _, at := range []string{"", " --at backup"} {
 		s.weir(viewer, "sql billing"+at+" 'SELECT function, key, sequence, outcome, gaps, complete_since <= time FROM history ORDER BY key, sequence' -o csv",

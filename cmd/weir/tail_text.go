@@ -3,6 +3,7 @@ package main
 import (
 	"cmp"
 	"fmt"
+	"net/http"
 	"slices"
 	"strconv"
 	"strings"
@@ -59,7 +60,11 @@ func annotatedText(in *jobmanager.Invocation, notes string) string {
 		if !e.Due.IsZero() {
 			due = e.Due.Format(time.RFC3339)
 		}
-		line(e.Kind, addressText(e.To), e.Target, labeled("topic", e.Topic), labeled("key", payloadText(e.Key)),
+		status := ""
+		if e.Status != 0 && e.Status != http.StatusOK {
+			status = strconv.Itoa(e.Status)
+		}
+		line(e.Kind, addressText(e.To), e.Target, labeled("status", status), labeled("topic", e.Topic), labeled("key", payloadText(e.Key)),
 			labeled("token", e.Token), labeled("due", due), payloadText(e.Value))
 	}
 	for _, l := range in.Logs {

@@ -142,6 +142,9 @@ func withRestores(entries []HistoryEntry, r *registry.Record, checkpoint uint64)
 		for at > 0 && !entries[at-1].Time.Before(restored) {
 			at--
 		}
+		if at == 0 && len(entries) > 0 && entries[0].Kind == "gap" { // it stands for everything older
+			at++
+		}
 		entries = slices.Insert(entries, at, marker)
 	}
 	return entries
