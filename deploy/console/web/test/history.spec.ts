@@ -2,7 +2,7 @@ import { expect } from "@playwright/test";
 import { cart, test } from "./fixtures";
 
 const job = "recorded";
-const key = (name: string) => cart(name).replace("/jobs/shop", `/jobs/${job}`);
+const key = (name: string, of = job) => cart(name).replace("/jobs/shop", `/jobs/${of}`);
 const settings = (text: string) =>
   text
     .replace(
@@ -106,4 +106,34 @@ test("a restore links to the history that it rewound, also after the job has sto
   await expect(history).not.toContainText("replayed");
   await ui.link("Back to the present").press("Enter");
   await expect(entries).toHaveText([/replayed/]);
+});
+
+test("a sleeping job shows its gaps and cut entries, and the page follows an invocation", async ({ ui, cluster }) => {
+  const name = "dozing";
+  const settings = (text: string) =>
+    text.replace(
+      "parallelism: 2",
+      "autoscale: { min: 0, max: 1, idleAfter: 1s }\n  history: { functions: [shop/cart], last: 2, keepFor: 1h }",
+    );
+  const state = async () => (JSON.parse(await cluster.weir(["jobs", name, "-o", "json"])) as { state: string }).state;
+  await cluster.weir(["deploy", await cluster.project(name, name, { settings })]);
+  try {
+    for (const noteLength of [1, 2, 100_000]) {
+      const order = JSON.stringify({ sku: "tea", qty: 1, noteLength });
+      await cluster.weir(["invoke", "shop/cart", "ann", order, "--namespace", name]);
+    }
+    await expect.poll(state).toBe("sleeping");
+    await ui.open(key("ann", name));
+    const history = ui.panel("History");
+    await expect(history.getByRole("article")).toHaveText([/cut at the size limit.*items 2 → 3/, /items 1 → 2/]);
+    await expect(history).toContainText(/items 1 → 2.*· Gap.*1 entry has rotated out/);
+    await expect(ui.row("State", "items").locator("pre")).toHaveText("3");
+    expect(await state()).toBe("sleeping");
+
+    await ui.invoke({ sku: "salt", qty: 1 }, "4 with salt");
+    await expect(history.getByRole("article").first()).toContainText("items 3 → 4");
+  } finally {
+    await cluster.weir(["cancel", name]);
+    await cluster.weir(["delete", name]);
+  }
 });
