@@ -61,7 +61,10 @@ export function Search({ job }: JobProps) {
     );
   };
   return (
-    <Panel title="Find a key">
+    <Panel
+      title="Find a key"
+      hint="Search lists the keys that contain the text. Open key shows one key's state and history."
+    >
       <form class="row padded" onSubmit={submit}>
         <FunctionFields key={selected} job={job} selected={selected} />
         <input
@@ -117,7 +120,8 @@ function Matches({ job, type, contains }: { job: string; type: string; contains:
             <footer>
               <span class="muted grow">
                 Found {plural(keys.length, "key")}
-                {last?.cursor && ` in the first ${percent(last.progress)} of the state`}
+                {last?.cursor &&
+                  `. Other keys may also contain the text; ${percent(last.progress)} of the state was searched.`}
               </span>
               {query.hasNextPage && (
                 <button disabled={query.isFetching} onClick={() => void query.fetchNextPage()}>
