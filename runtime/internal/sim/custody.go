@@ -7,7 +7,7 @@ import (
 	"sync"
 
 	"github.com/weir-run/weir/functions"
-	"github.com/weir-run/weir/runtime/internal/deadletter"
+	"github.com/weir-run/weir/runtime/internal/stored"
 	"github.com/weir-run/weir/runtime/internal/wire"
 	"github.com/weir-run/weir/runtime/taskmanager"
 	"github.com/weir-run/weir/statestore"
@@ -104,7 +104,11 @@ func (c *custody) commits(m *checkpoint.Manifest, values map[stateKey][]byte) {
 		return
 	}
 	for k := range values {
-		if k.state < deadletter.State && k.group != functions.GroupOf(functions.Hash([]byte(k.key)), m.KeyGroups) {
+		owner := []byte(k.key)
+		if k.state >= stored.FirstID {
+			_, owner, _, _ = stored.SplitKey(owner)
+		}
+		if k.state <= stored.LastID && k.group != functions.GroupOf(functions.Hash(owner), m.KeyGroups) {
 			c.world.violate("owners", "manifest %d has key %s in key group %d", m.Number, k.key, k.group)
 		}
 	}

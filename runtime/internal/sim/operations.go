@@ -129,7 +129,14 @@ func sideOperations() []operation {
 		{name: "hoardCopies", percent: 50, needs: []string{"hoards"}, times: [2]int{1, 4}, do: whenIdle((*world).copyHoard),
 			paths: []string{"over quota with savepoints", "over quota with restore-points"}},
 		{name: "hoardStateQuota", percent: 25, needs: []string{"hoards"}},
+		{name: "hoardHistory", percent: 40, needs: []string{"hoards"}, paths: []string{"over quota with history"}},
 		{name: "hoardRestarts", percent: 50, needs: []string{"hoards"}, times: [2]int{1, 3}, do: disturb(hoardJob)},
+
+		// Weir refuses history while a process lacks that feature.
+		{name: "tabs", percent: 6, job: tabs(), times: [2]int{3, 8}, do: onceEstablished((*world).produceTabItems), offline: true, weight: 2,
+			excludes: append(slices.Clip(heavy), "older"), ownModel: true, prepare: (*plan).prepareSideJob, complete: (*world).tabsComplete,
+			paths: []string{"failures counted in one entry", "history rotated"}},
+		{name: "tabRestarts", percent: 60, needs: []string{"tabs"}, times: [2]int{1, 3}, do: disturb(tabsJob)},
 
 		{name: "bursts", percent: 6, job: tickets(), times: [2]int{2, 4}, do: onceEstablished((*world).produceBurst), offline: true, weight: 2,
 			excludes: heavy, ownModel: true, prepare: (*plan).prepareBursts, complete: (*world).ticketsComplete, paths: []string{"barrier in a large poll"}},
@@ -198,6 +205,8 @@ func settings() []operation {
 		{name: "sharedLane", percent: 33, prepare: func(p *plan, _ *rand.Rand) { p.little = 0 }},
 		{name: "slowLanes", percent: 25, excludes: []string{"sharedLane"}, prepare: (*plan).prepareSlowLanes},
 		{name: "restorePoints", percent: 10, prepare: func(p *plan, _ *rand.Rand) { p.points.Disabled = false }},
+		{name: "history", percent: 10, excludes: []string{"older"}, configure: (*world).addHistory},
+		{name: "shortHistory", percent: 50},
 		{name: "remoteStorage", percent: 8},
 		{name: "older", percent: 25, prepare: (*plan).prepareOlder},
 	}

@@ -60,6 +60,9 @@ func hoard() *sideJob {
 			job.Workflows.Retention = 1000 * time.Hour
 			job.Egresses = nil // without Kafka, it stores its dead letters
 			job.RestorePoints.Disabled = !w.plan.has("hoardCopies")
+			if w.plan.has("hoardHistory") {
+				job.History = w.historyOf(hoarderType)
+			}
 		},
 	}
 }

@@ -141,6 +141,7 @@ type world struct {
 	quota       quotaModel
 	drafts      draftsModel
 	hoard       hoardModel
+	tabs        tabModel
 	replays     replayModel
 	audited     *Audit // the last one,
 	auditedAt   int    // and of how many records
