@@ -12,6 +12,7 @@ type Marker struct {
 	Outcome Outcome
 	Time    time.Time
 	Version uint64 // of the job
+	Period  uint64 // see Head
 	Limit   functions.HistoryLimit
 	Fits    bool // otherwise a quota has no room for history, and the change leaves a gap
 }
@@ -27,7 +28,7 @@ func (m *Marker) Writes(r *Ring, head []byte) (_ []statestore.Entry, err error) 
 	if !m.Fits {
 		return r.Skip(nil, 1), nil
 	}
-	e := Entry{Outcome: m.Outcome, Version: m.Version}
-	e.Time = m.Time
+	e := Entry{Outcome: m.Outcome, Version: m.Version, Interrupted: r.Head.Period != 0 && r.Head.Period != m.Period}
+	e.Time, r.Head.Period = m.Time, m.Period
 	return r.Add(nil, &e, m.Limit), nil
 }

@@ -32,6 +32,7 @@ func (s *Stage) markHistories(ctx context.Context, e *rewrite.Edit) error {
 		return nil
 	}
 	marker := history.Marker{Outcome: history.Imported, Time: time.Now(), Version: uint64(e.Manifest.Version), Limit: limit, Fits: s.MarkersFit}
+	marker.Period = uint64(e.Dictionary.History[s.name.String()])
 	if s.restored != nil {
 		marker.Outcome = history.Restored
 	}

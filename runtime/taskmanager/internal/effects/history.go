@@ -84,6 +84,9 @@ func (a *Applier) remember(m *functions.Message, n int, h *plan.History, record 
 	if len(a.Writes) == first {
 		return nil
 	}
+	if a.Gauge.Near() && a.Gauge.RecordsHistory() { // so that one batch cannot record far beyond the limit
+		a.Gauge.Spend(SizeOf(a.Writes[first:]))
+	}
 	return a.Flush(first)
 }
 

@@ -11,9 +11,8 @@ import (
 // markEdit notes an edit in the history of m's key, if its function has history.
 func (s *Server) markEdit(m *functions.Message) error {
 	p := s.scope.Plan
-	function, _ := functions.UserAddress(p.Functions[m.Target].Name, m.Key)
-	limit, on := p.Job.HistoryOf(function)
-	if !on || p.Shadow != nil {
+	h := p.Functions[m.Target].HistoryOf(m.Key)
+	if h == nil {
 		return nil
 	}
 	ring := history.Ring{Group: s.scope.GroupOf(m.Key), Function: m.Target, Owner: m.Key}
@@ -25,7 +24,7 @@ func (s *Server) markEdit(m *functions.Message) error {
 	if read[0].Present {
 		head = read[0].Value
 	}
-	marker := history.Marker{Outcome: history.Edited, Time: time.Now(), Version: uint64(p.Version), Limit: limit, Fits: s.RecordsHistory()}
+	marker := history.Marker{Outcome: history.Edited, Time: time.Now(), Version: uint64(p.Version), Period: h.Period, Limit: h.HistoryLimit, Fits: s.RecordsHistory()}
 	writes, err := marker.Writes(&ring, head)
 	if err != nil {
 		return err
