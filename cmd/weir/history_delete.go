@@ -61,5 +61,7 @@ func deletedHistoryRows(t *table, deleted *jobmanager.DeletedHistory) {
 		t.row("nothing was changed; add --yes to delete this history")
 		return
 	}
-	t.row(fmt.Sprintf("deleted this history in checkpoint %d; restore points and savepoints keep their copies", deleted.Checkpoint))
+	t.row(fmt.Sprintf("deleted this history in checkpoint %d", deleted.Checkpoint))
+	t.row("restore points and savepoints keep their copies until the entries expire, and a restore brings them back")
+	t.row("to remove those now, use weir restore-points delete and weir savepoints delete")
 }

@@ -275,11 +275,7 @@ func (s *startup) newTask(ctx context.Context, state *restore.State, log *slog.L
 		Account: t.account, Meter: t.meter, Tracer: t.tracer, Send: s.config.CallService, Wake: wake,
 		Attempt: w.attempt, Rates: &w.manager.rates, LocalTasks: s.deploy.Tasks, RestoredAt: s.deploy.Manifest.RestoredAt,
 	})
-	t.inspector.Decide = t.calls.Holds.Decide
-	t.inspector.RecordsHistory = func() bool {
-		t.growth.gauge.Update()
-		return t.growth.gauge.RecordsHistory()
-	}
+	t.inspector.Decide, t.inspector.Gauge = t.calls.Holds.Decide, t.growth.gauge
 	t.scope.FlatMaps.Store(!s.deploy.PagedMaps)
 	t.scope.NoTransfers.Store(!s.deploy.WindowTransfers)
 	t.executor = executor.New(effects.Task{

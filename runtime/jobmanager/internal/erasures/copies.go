@@ -61,7 +61,7 @@ func (x *erasure) listCopies() {
 	}
 	if until := time.UnixMilli(x.eraser.HistoryUntil); until.After(time.Now()) {
 		r.Add("history", "", "the histories of other keys may name the key or quote its data, and are not searched; their entries so far expire by "+
-			until.Add(time.Second-time.Millisecond).UTC().Format(time.DateTime)+" UTC, or run weir history delete")
+			until.Add(time.Second-time.Millisecond).UTC().Format(time.DateTime)+" UTC, also in restore points")
 	}
 	r.Add("markers", "", "markers of responses and runs name the key until they expire; then purge again")
 	r.Add("logs", "", "logs, traces, events and audit entries may name the key or quote its data")

@@ -24,7 +24,8 @@ func (s *Server) markEdit(m *functions.Message) error {
 	if read[0].Present {
 		head = read[0].Value
 	}
-	marker := history.Marker{Outcome: history.Edited, Time: time.Now(), Version: uint64(p.Version), Period: h.Period, Limit: h.HistoryLimit, Fits: s.RecordsHistory()}
+	s.Gauge.Update()
+	marker := history.Marker{Outcome: history.Edited, Time: time.Now(), Version: uint64(p.Version), Period: h.Period, Limit: h.HistoryLimit, Fits: s.Gauge.RecordsHistory()}
 	writes, err := marker.Writes(&ring, head)
 	if err != nil {
 		return err

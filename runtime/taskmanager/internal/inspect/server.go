@@ -20,6 +20,7 @@ import (
 	"github.com/weir-run/weir/runtime/taskmanager/internal/keyed"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/output"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/plan"
+	"github.com/weir-run/weir/runtime/taskmanager/internal/quota"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/scope"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/timers"
 	"github.com/weir-run/weir/statestore"
@@ -35,8 +36,8 @@ type Server struct {
 	Describe func(*functions.Message, func(statefun.Schema, error) error) error
 	// Decide is outbound.Holds.Decide.
 	Decide func(name []byte, decision *replayplan.CallDecision) (found bool, _ error)
-	// RecordsHistory is quota.Gauge.RecordsHistory. It must be set if the job has history.
-	RecordsHistory func() bool
+	// Gauge, if set, says whether there is room for the marker of an edit.
+	Gauge *quota.Gauge
 
 	scope   *scope.Scope
 	state   *keyed.Store
