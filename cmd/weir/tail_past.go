@@ -78,6 +78,9 @@ func lastInvocations(entries []jobmanager.HistoryEntry, limit uint) []jobmanager
 }
 
 func historyText(e *jobmanager.HistoryEntry) string {
+	if e.Kind == "gap" { // its own time is not known
+		return "gap: " + escaped(e.Text) + "\n"
+	}
 	if e.Invocation == nil {
 		text := fmt.Sprintf("%s  %s: %s", clock(e.Time), e.Kind, escaped(e.Text))
 		if e.Undo != 0 {

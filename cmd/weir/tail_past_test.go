@@ -99,8 +99,8 @@ func TestHistoryValuesNeedDeployer(t *testing.T) {
 		s.weir(outsider, line+" --job billing", "error: no such")
 	}
 	for _, at := range []string{"", " --at backup"} {
-		s.weir(viewer, "sql billing"+at+" 'SELECT function, key, sequence, outcome, gaps, complete_since <= time FROM history ORDER BY key, sequence' -o csv",
-			`\n"ads/count","ann",1,"succeeded",0,1\n"ads/count","bob",2,"succeeded",1,1\n"ads/count","bob",3,"succeeded",1,1\n$`)
+		s.weir(viewer, "sql billing"+at+" 'SELECT function, key, sequence, outcome, complete_since <= time FROM history ORDER BY key, sequence' -o csv",
+			`\n"ads/count","ann",1,"succeeded",1\n"ads/count","bob",2,"succeeded",1\n"ads/count","bob",3,"succeeded",1\n$`)
 	}
 	if out := s.weir(viewer, "sql billing 'SELECT * FROM history'", "bob"); strings.Contains(out, "s3cret") {
 		t.Errorf("SQL shows the input: %s", out)

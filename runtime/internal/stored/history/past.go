@@ -48,19 +48,19 @@ func (p *Past) Interrupted(period int) bool {
 }
 
 // CompleteSince returns the time after which no entry is missing, or the zero time if the latest
-// ones may be. whole is true if none is known to be missing before that time either. period is the
-// function's in functions.Dictionary.History.
-func (p *Past) CompleteSince(period int) (since time.Time, whole bool) {
+// ones may be. period is the function's in functions.Dictionary.History. Nothing is known about the
+// time before entry 1, because the numbers restart after a history has expired or been deleted.
+func (p *Past) CompleteSince(period int) (since time.Time) {
 	if period <= 0 || p.Interrupted(period) || p.Head.Skipped > 0 || p.Gone(len(p.Entries)) > 0 {
-		return since, false
+		return since
 	}
 	for i, e := range slices.Backward(p.Entries) {
 		since = e.Began()
 		if e.AfterGap() || p.Gone(i) > 0 {
-			return since, false
+			break
 		}
 	}
-	return since, true
+	return since
 }
 
 // Began returns the time of the first attempt that the entry stands for.

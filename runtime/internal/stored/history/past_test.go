@@ -16,16 +16,15 @@ func TestHistoryIsCompleteAfterItsLastGap(t *testing.T) {
 		skipped   uint64   // the entry that follows skipped invocations
 		period    int
 		since     int64
-		whole     bool
 	}{
-		"all entries":           {history.Head{Newest: 3, Period: 1}, []uint64{3, 1, 2}, 0, 1, 1, true},
-		"rotated":               {history.Head{Newest: 3, Period: 1}, []uint64{2, 3}, 0, 1, 2, false},
-		"expired in the middle": {history.Head{Newest: 3, Period: 1}, []uint64{1, 3}, 0, 1, 3, false},
-		"skipped in the middle": {history.Head{Newest: 3, Period: 1}, []uint64{1, 2, 3}, 2, 1, 2, false},
-		"expired at the end":    {history.Head{Newest: 3, Period: 1}, []uint64{1, 2}, 0, 1, never, false},
-		"skipped at the end":    {history.Head{Newest: 1, Period: 1, Skipped: 1}, []uint64{1}, 0, 1, never, false},
-		"off":                   {history.Head{Newest: 1, Period: 1}, []uint64{1}, 0, -1, never, false},
-		"off and on again":      {history.Head{Newest: 1, Period: 1}, []uint64{1}, 0, 2, never, false},
+		"all entries":           {history.Head{Newest: 3, Period: 1}, []uint64{3, 1, 2}, 0, 1, 1},
+		"rotated":               {history.Head{Newest: 3, Period: 1}, []uint64{2, 3}, 0, 1, 2},
+		"expired in the middle": {history.Head{Newest: 3, Period: 1}, []uint64{1, 3}, 0, 1, 3},
+		"skipped in the middle": {history.Head{Newest: 3, Period: 1}, []uint64{1, 2, 3}, 2, 1, 2},
+		"expired at the end":    {history.Head{Newest: 3, Period: 1}, []uint64{1, 2}, 0, 1, never},
+		"skipped at the end":    {history.Head{Newest: 1, Period: 1, Skipped: 1}, []uint64{1}, 0, 1, never},
+		"off":                   {history.Head{Newest: 1, Period: 1}, []uint64{1}, 0, -1, never},
+		"off and on again":      {history.Head{Newest: 1, Period: 1}, []uint64{1}, 0, 2, never},
 	} {
 		past := history.Past{Head: c.head}
 		for _, n := range c.sequences {
@@ -37,9 +36,9 @@ func TestHistoryIsCompleteAfterItsLastGap(t *testing.T) {
 				t.Fatal(err)
 			}
 		}
-		since, whole := past.CompleteSince(c.period)
-		if got := max(since.Unix(), never); got != c.since || whole != c.whole {
-			t.Errorf("%s: complete since %d, whole %t; want %d, %t", name, got, whole, c.since, c.whole)
+		since := past.CompleteSince(c.period)
+		if got := max(since.Unix(), never); got != c.since {
+			t.Errorf("%s: complete since %d, want %d", name, got, c.since)
 		}
 	}
 }

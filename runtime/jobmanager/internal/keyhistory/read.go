@@ -42,7 +42,7 @@ func Read(ctx context.Context, h *master.Handle, c *snapshots.Snapshot, spec *fu
 	if _, on := h.Spec().HistoryOf(function); !on && !view.Recording {
 		view.Setup, view.Unsupported = setup(h.Spec(), function, spec)
 	}
-	view.CompleteSince, _ = past.CompleteSince(period)
+	view.CompleteSince = past.CompleteSince(period)
 	view.Entries = describe(past, view.KeyAddress, c.Manifest.Time)
 	if past.Interrupted(period) {
 		view.Entries = append(view.Entries, interruption(c.Manifest.Time))
@@ -136,7 +136,7 @@ func withRestores(entries []HistoryEntry, r *registry.Record, checkpoint uint64)
 		marker.Text = fmt.Sprintf("The job returned to restore point %d, which rewound history.", back.To)
 		if r.Point(back.From) != nil {
 			marker.Undo = back.From
-			marker.Text += fmt.Sprintf(" Restore point %d has the history from before.", back.From)
+			marker.Text += fmt.Sprintf(" Restore point %d undoes that.", back.From)
 		}
 		at, restored := len(entries), marker.Time.Truncate(time.Millisecond)
 		for at > 0 && !entries[at-1].Time.Before(restored) {

@@ -21,7 +21,6 @@ func historyTable(s *source) sqlquery.Table {
 		integer("version", "of the job"), text("handler", ""), text("source", "ingress, http, function or migration"), text("origin", "topic[partition]@offset"),
 		text("sender_function", ""), text("sender_key", ""), integer("replayed", "1 if it ran in the replay of a restore"), integer("cut", "1 if the size limit removed a part"),
 		text("complete_since", "no entry of the key is missing after this time; NULL if the latest may be"),
-		integer("gaps", "1 if entries of the key have rotated out, expired or not been recorded"),
 	}}
 	t.Scan = func(ctx context.Context, key []byte, rows *sqlquery.Rows) error {
 		return s.scan(ctx, stored.Filter{Kinds: []*stored.Kind{stored.History}, Owner: key}, func(group stored.Group) error {
@@ -66,7 +65,7 @@ func (s *source) addHistories(rows *sqlquery.Rows, group stored.Group) error {
 }
 
 func (s *source) addHistory(rows *sqlquery.Rows, function functions.TypeName, key []byte, past *history.Past) error {
-	since, whole := past.CompleteSince(s.Dictionary.History[function.String()])
+	since := past.CompleteSince(s.Dictionary.History[function.String()])
 	for _, e := range past.Entries {
 		rows.Optional(function.String())
 		rows.Text(key)
@@ -88,7 +87,6 @@ func (s *source) addHistory(rows *sqlquery.Rows, function functions.TypeName, ke
 		rows.Bool(e.Replayed)
 		rows.Bool(e.Cut())
 		addTimes(rows, max(since.UnixMilli(), 0))
-		rows.Bool(!whole)
 		if err := rows.End(); err != nil {
 			return err
 		}
