@@ -68,3 +68,13 @@ func TestHistoryStartsANewPeriodAfterItWasOff(t *testing.T) {
 		}
 	}
 }
+
+// The error becomes that of the invocation.
+func TestTheErrorForACallsPathOmitsItsQuery(t *testing.T) {
+	for _, path := range []string{"/pay?card=secret 1", "pay?card=secret", "/../pay?card=secret"} {
+		_, err := (&functions.Service{URL: "http://127.0.0.1"}).Resolve(path)
+		if err == nil || strings.Contains(err.Error(), "secret") || !strings.Contains(err.Error(), "pay") {
+			t.Errorf("%s: %v", path, err)
+		}
+	}
+}

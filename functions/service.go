@@ -156,17 +156,17 @@ func checkBaseURL(base string) error {
 func (s *Service) Resolve(target string) (string, error) {
 	path, _, _ := strings.Cut(target, "?")
 	decoded, err := url.PathUnescape(path)
-	switch {
+	switch { // errors reach logs and the history of keys, so they omit the query
 	case len(target) > maxServicePath:
 		return "", fmt.Errorf("the path has %d bytes; the limit is %d", len(target), maxServicePath)
 	case err != nil || strings.ContainsFunc(target, func(r rune) bool { return r <= ' ' || r > '~' || r == '#' || r == '\\' }):
-		return "", fmt.Errorf("path %.200q has a character that must be percent-encoded", target)
+		return "", fmt.Errorf("path %.200q or its query has a character that must be percent-encoded", path)
 	case path == "":
 		return s.URL + target, nil
 	case path[0] != '/' || strings.HasPrefix(decoded, "//"):
-		return "", fmt.Errorf("path %.200q must start with one /; it is relative to the service's URL", target)
+		return "", fmt.Errorf("path %.200q must start with one /; it is relative to the service's URL", path)
 	case traverses(decoded):
-		return "", fmt.Errorf("path %.200q could leave the service's URL; remove \"..\" segments, control characters and double encoding", target)
+		return "", fmt.Errorf("path %.200q could leave the service's URL; remove \"..\" segments, control characters and double encoding", path)
 	}
 	return strings.TrimSuffix(s.URL, "/") + target, nil
 }

@@ -15,9 +15,10 @@ const (
 // reclaiming is when a task next has its backend look for what has expired, which that does by itself only when it is written to. A task
 // that holds nothing with a time to live is never woken for it.
 type reclaiming struct {
-	due   int64 // by Scope.Steady
-	pause int64 // before that; 0: no look is planned
-	asked bool  // for memory, by makeRoom or a rest
+	history int64 // stored entries of history, which Stats.Keys omits
+	due     int64 // by Scope.Steady
+	pause   int64 // before that; 0: no look is planned
+	asked   bool  // for memory, by makeRoom or a rest
 }
 
 func (r *reclaiming) plan(now, pause int64) { r.due, r.pause = now+pause, pause }
@@ -56,10 +57,10 @@ func (t *task) reclaim() error {
 	if t.growth.gauge.Measure() < 0 && t.growth.job.Tenant.LimitsStorage() {
 		t.scope.Changed() // so that the whole namespace gets the room
 	}
-	before := t.scope.Stats.Keys.Load()
+	before := t.scope.Stats.Keys.Load() + r.history
 	t.observe()
 	switch {
-	case t.scope.Stats.Keys.Load() < before:
+	case t.scope.Stats.Keys.Load()+r.history < before:
 		r.plan(t.scope.Steady, minReclaimPause)
 	case t.state.HasExpiring():
 		r.plan(t.scope.Steady, min(2*r.pause, maxReclaimPause))

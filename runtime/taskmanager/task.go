@@ -8,6 +8,7 @@ import (
 	"github.com/weir-run/weir/functions"
 	"github.com/weir-run/weir/runtime/internal/deadletter"
 	"github.com/weir-run/weir/runtime/internal/mapindex"
+	"github.com/weir-run/weir/runtime/internal/stored/history"
 	"github.com/weir-run/weir/runtime/internal/wire"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/eventtime"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/exchange"
@@ -460,7 +461,8 @@ func (t *task) serveCommittedReads() error {
 // observe publishes the state's size and schedules the removal of expired entries.
 func (t *task) observe() {
 	s := t.state.Stats()
-	t.scope.Stats.Keys.Store(s.Keys - t.state.State(deadletter.State).Keys - t.state.State(mapindex.State).Keys)
+	t.reclaiming.history = t.state.State(history.State).Keys
+	t.scope.Stats.Keys.Store(s.Keys - t.state.State(deadletter.State).Keys - t.state.State(mapindex.State).Keys - t.reclaiming.history)
 	t.measureState(s.Bytes)
 	t.meter.MeasureState(t.state)
 	t.planReclaim()

@@ -20,7 +20,8 @@ func checkPath(service *functions.Service, path string) error {
 	case len(path) > maxJobPath:
 		return fmt.Errorf("the path has %d bytes; the limit is %d", len(path), maxJobPath)
 	case strings.ContainsFunc(path, func(r rune) bool { return r <= ' ' || r > '~' || r == '#' }):
-		return fmt.Errorf("path %.200q has a character that must be percent-encoded", path)
+		path, _, _ = strings.Cut(path, "?") // like Service.Resolve
+		return fmt.Errorf("path %.200q or its query has a character that must be percent-encoded", path)
 	}
 	return nil
 }
