@@ -60,6 +60,9 @@ func (r *Record) Entry() *history.Entry {
 	if h.watched { // cutting the entry must not change the timeline
 		e.Invocation = detached(e.Invocation)
 	}
+	if r.isResponse { // it may be a token
+		e.Input = wire.Payload{Size: e.Input.Size}
+	}
 	for i := range e.Effects {
 		switch effect := &e.Effects[i]; {
 		case effect.Kind == "call":

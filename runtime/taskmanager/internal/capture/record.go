@@ -40,6 +40,7 @@ type Record struct {
 	bytes                             int
 	stateBytes, effectBytes, logBytes int
 	hasStates                         bool
+	isResponse                        bool // the message brings the result of a service call
 
 	history *forHistory // nil unless the key's history gets the record
 }
@@ -56,6 +57,7 @@ func Begin(s *scope.Scope, state statestore.Backend, m *functions.Message, batch
 	if m.Sender != functions.NoSender {
 		r.invocation.Sender = r.address(m.Sender, m.SenderKey)
 	}
+	r.isResponse = m.Kind == functions.KindSend && abi.PseudoHeader(m.Ext, abi.HeaderStatus) != nil
 	r.Covers(m)
 	return r
 }

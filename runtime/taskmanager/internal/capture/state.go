@@ -5,6 +5,7 @@ import (
 	"encoding/binary"
 	"encoding/json"
 	"fmt"
+	"slices"
 	"strconv"
 
 	"github.com/weir-run/weir/functions"
@@ -48,8 +49,14 @@ func (r *Record) entries(writes []statestore.Entry) error {
 	var before, after []statestore.Entry
 	var specs []*functions.StateSpec
 	for _, w := range writes {
-		switch spec := r.collection(w.State); {
-		case spec == nil, spec.Windows != nil && !isPane(&w, spec.Windows):
+		spec := r.collection(w.State)
+		if spec == nil || spec.Windows != nil && !isPane(&w, spec.Windows) {
+			continue
+		}
+		earlier := slices.IndexFunc(after, func(e statestore.Entry) bool { return e.State == w.State && bytes.Equal(e.Key, w.Key) })
+		switch {
+		case earlier >= 0: // it was cleared and set again
+			after[earlier] = w
 		case len(after) == sectionBytes/itemBytes:
 			r.invocation.Omitted++
 		default:
