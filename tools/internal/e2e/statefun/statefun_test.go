@@ -244,11 +244,11 @@ func TestPythonScaffoldInDev(t *testing.T) {
 	w.weir("produce", "clicks", "ann", "three")
 	w.await("dead letter: Invalid JSON", w.output)
 	w.weir("produce", "clicks", "ann", strconv.Itoa(math.MaxInt64))
-	w.await("example/counter ann  main.py:15  failed, dead letter", w.output)
-	w.rewrite(w.dir+"/main.py", "ctx.key, total", `ctx.key, f"total {total}"`, "    app.serve(", "    print('edited')\n    app.serve(")
+	w.await("example/counter ann  main.py:15  failed, will retry", w.output) // and so waits for the fix
+	w.rewrite(w.dir+"/main.py", "count.set(ctx, total)", "count.set(ctx, total % 100)", "ctx.key, total", `ctx.key, f"total {total}"`,
+		"    app.serve(", "    print('edited')\n    app.serve(")
 	w.await("edited", w.output)
-	w.weir("produce", "clicks", "ann", "5")
-	if out := w.weir("consume", "counts", "-n", "2"); !strings.Contains(out, "ann  3\nann  total 8") {
+	if out := w.weir("consume", "counts", "-n", "2"); !strings.Contains(out, "ann  3\nann  total 9223372036854775810") {
 		t.Errorf("output: %s", out)
 	}
 	w.check(w.server.Kill())
