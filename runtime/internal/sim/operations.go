@@ -39,7 +39,7 @@ type operation struct {
 
 // operations returns the table from which every run is drawn.
 func operations() []operation {
-	return slices.Concat(workloads(), userOperations(), sideOperations(), walletOperations(), faults(), settings())
+	return slices.Concat(workloads(), userOperations(), sideOperations(), shopOperations(), walletOperations(), faults(), settings())
 }
 
 func workloads() []operation {
@@ -95,9 +95,11 @@ func userOperations() []operation {
 	}
 }
 
-// sideOperations concern side jobs. The loss of the cluster ends a run, so it is their last row.
+// heavy operations leave a run too few steps for a side job.
+var heavy = []string{"parcels", "samples", "restores"}
+
+// sideOperations concern the side jobs other than the shop.
 func sideOperations() []operation {
-	heavy := []string{"parcels", "samples", "restores"} // a run has too few steps for both
 	return []operation{
 		{name: "runs", percent: 6, job: flows(), times: [2]int{4, 8}, do: onceEstablished((*world).startRun), offline: true, weight: 2,
 			excludes: heavy, ownModel: true, prepare: (*plan).prepareSideJob, complete: (*world).runsComplete},
@@ -155,7 +157,12 @@ func sideOperations() []operation {
 		{name: "registryUndos", percent: 100, needs: []string{"entries"}, times: [2]int{1, 3}, do: (*world).undoRegistry,
 			paths: []string{"requests kept their order", "timer waited for a held call", "timer waited for another key's call", "timer kept its place", "report named a key"}},
 		{name: "registryRestarts", percent: 50, needs: []string{"entries"}, times: [2]int{1, 3}, do: disturb(registryJob)},
+	}
+}
 
+// shopOperations concern the side job "shop". The loss of the cluster ends a run, so it is their last row.
+func shopOperations() []operation {
+	return []operation{
 		{name: "purchases", percent: 12, job: shop(), times: [2]int{4, 10}, do: onceEstablished((*world).producePurchase), offline: true, weight: 2,
 			excludes: heavy, ownModel: true, prepare: (*plan).preparePurchases, complete: (*world).shopComplete},
 		{name: "bookings", percent: 50, needs: shopOnly, job: books(), judge: (*world).judgeBooks, paths: []string{"booking"}},
