@@ -64,7 +64,7 @@ func TestLeaderEndsWhenItsStorageIsUnmounted(t *testing.T) {
 
 func TestLeaderWithAnotherStorageResigns(t *testing.T) {
 	const token = "a token that is long enough"
-	cache, log := openCache(t), slog.New(slog.DiscardHandler)
+	log := slog.New(slog.DiscardHandler)
 	for name, test := range map[string]struct {
 		token                        roles.Token
 		followed, supported, resigns bool
@@ -83,7 +83,7 @@ func TestLeaderWithAnotherStorageResigns(t *testing.T) {
 					Config: config.Config{Member: config.Membership{ID: "test", Role: config.RoleJobManager}}, Log: log,
 					Telemetry: &exporter.Exporter{}, Secrets: func(string) (string, error) { return token, nil },
 				},
-				member: &member{cache: cache, storage: ledBy(t), rpc: rpc, address: "b:1"},
+				member: &member{cache: openCache(t), storage: ledBy(t), rpc: rpc, address: "b:1"},
 				serve:  func(jobs *jobmanager.Manager) (*deploy.API, error) { return deploy.New(deploy.Config{}, jobs) },
 			}
 			start := func(check *leaderCheck) *roles.Host {
