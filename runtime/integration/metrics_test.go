@@ -179,6 +179,9 @@ func TestEveryMetricIsDeclaredWithItsAttributes(t *testing.T) {
 			if m.Name == "weir.job.stalled" { // see TestAlertsUnderFaults
 				continue
 			}
+			if m.Name == "weir.job.processDeaths" { // appears with the first death of a process
+				continue
+			}
 			if strings.HasPrefix(m.Name, "weir.backup.") { // see TestBackupAlerts
 				continue
 			}

@@ -152,7 +152,7 @@ func TestStoredResponsesRefuseOnlyTheUserWhoCausedThem(t *testing.T) {
 		if _, err := j.Jobs.SetQuota(t.Context(), "default", functions.Quota{State: 16 << 20}); err != nil {
 			t.Fatal(err)
 		}
-		j.fill(router.Call{Type: "t/echo"}, 4, 200)
+		j.fill(router.Call{Type: "t/echo"}, 9, 200)
 	})
 }
 
