@@ -114,7 +114,7 @@ func messagesDropCommand(s *shell) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "drop JOB",
 		Short: "Drop pending invocations that have not started",
-		Long: `Without --yes, it only shows the plan. A drop cannot be undone. Whoever waits for a dropped message gets
+		Long: `Without --yes, it only shows the plan. A drop cannot be undone. A caller that waits for a dropped message gets
 an error. Results, cancellations, timers and firings always stay, and delayed messages unless you pass --delayed.`,
 		Example: `  weir messages drop crawler --function web/crawl --starts
   weir messages drop crawler --all --yes`,
