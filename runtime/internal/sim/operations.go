@@ -223,12 +223,11 @@ var parcelsOnly, shopOnly = []string{"parcels"}, []string{"purchases"}
 
 // knownFailure is a combination of operations under which the product still breaks a promise.
 type knownFailure struct {
-	behavior   string
 	operations []string
 }
 
-// knownFailures are never drawn. Delete a row when the product is fixed. To see one fail, name its
-// operations in Options.With.
+// knownFailures are never drawn. Give a row a comment that says what fails, and delete it when the
+// product is fixed. To see one fail, name its operations in Options.With.
 var knownFailures = []knownFailure{}
 
 // always adapts an operation that is possible at any time.
