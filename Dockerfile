@@ -6,7 +6,7 @@ COPY go.mod go.sum ./
 RUN go mod download
 COPY . .
 ARG TARGETARCH
-ARG VERSION=0.6.0
+ARG VERSION=0.7.0
 RUN GOARCH=$TARGETARCH make build VERSION=$VERSION && mkdir -p /writable/data /writable/tmp
 RUN { cat LICENSE && GOARCH=$TARGETARCH sh tools/notices.sh -tags grpcnotrace ./cmd/weir; } >/LICENSES
 

@@ -11,7 +11,7 @@ import (
 )
 
 // sourceVersion is the newest release in CHANGELOG.md. The Makefile reads it from this line.
-const sourceVersion = "0.6.0"
+const sourceVersion = "0.7.0"
 
 // version overrides it if the linker sets it: -X main.version=1.2.3.
 var version string
