@@ -16,6 +16,7 @@ const shopDocument = `kind: weir.v1/job
 spec:
   name: shop
   namespace: shop
+  compatibility: 0.7.0
   parallelism: 4
   config: {stamp: "$STAMP"}
   state: {backend: $STATE}
@@ -23,6 +24,7 @@ spec:
   restart: {maxDelay: 2s}
   workflows: {retention: 5m}
   restorePoints: {keepFor: 1m}
+  history: {functions: [shop/account, shop/statement], last: 50, keepFor: 10m}
 ---
 kind: weir.v1/module
 spec: {file: $RELEASE.wasm, limits: {time: 1s}}
@@ -39,6 +41,14 @@ spec:
   watermark: {outOfOrderness: 2s}
   topics:
     - {topic: shop-payments, format: avro, eventTime: value.at, targets: ["shop/account#pay"]}
+---
+kind: io.statefun.kafka.v1/ingress
+spec:
+  id: confirmations
+  address: embedded
+  startupPosition: {type: earliest}
+  watermark: {strategy: none}
+  topics: [{topic: shop-confirmations, targets: ["shop/reservation#confirm"]}]
 ---
 kind: weir.v1/postgres-ingress
 spec: {id: items, url: "$POSTGRES", table: items, targets: ["shop/item#changed"], watermark: {strategy: none}}

@@ -76,8 +76,10 @@ func (b *backups) restore(ctx context.Context, saved backup.Backup, app *applica
 	if len(start.accounts) != accounts {
 		return fmt.Errorf("the backup has %d accounts, want %d", len(start.accounts), accounts)
 	}
-	if _, err := admin.command(ctx, "backups resume --original-gone --new-snapshot --accept-repeats"); err != nil {
-		return err
+	for _, jobs := range []string{"shop", ""} { // a job that is not named would hold its calls
+		if _, err := admin.command(ctx, "backups resume --original-gone --new-snapshot --accept-repeats "+jobs); err != nil {
+			return err
+		}
 	}
 	err = eventually(ctx, func() error {
 		got, err := readState(ctx, app.client)

@@ -12,17 +12,19 @@ import (
 	"github.com/weir-run/weir/tools/internal/e2e/network"
 )
 
-// longLived is the number of TaskManagers that are frozen but never killed.
+// longLived is the number of TaskManagers that are killed only together with all other processes.
 const longLived = 2
 
 // injector carries out a plan.
 type injector struct {
 	cluster  *cluster
 	app      *application
+	users    *users
 	bank     *bank
 	profiles *profiles
 	sampler  *sampler
 	counts   map[string]int // faults that the application has recovered from
+	outages  int
 }
 
 // run spreads the rounds over duration. If recoveries are slow, it takes longer and skips nothing.
@@ -74,6 +76,8 @@ func choose[T any](f fault, from []T) T { return from[f.choice%len(from)] }
 func (in *injector) inject(ctx context.Context, f fault, leader, standby *node) error {
 	c, downtime := in.cluster, (f.length / 3).Round(time.Millisecond)
 	switch f.kind {
+	case killAll, pauseJob:
+		return in.outage(ctx, f.kind)
 	case killTaskManager:
 		return choose(f, c.nodes[jobManagers+longLived:]).crash(ctx, downtime)
 	case freezeTaskManager:

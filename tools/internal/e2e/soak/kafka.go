@@ -19,6 +19,7 @@ import (
 const (
 	inputTopic, outputTopic           = "shop-payments", "shop-results"
 	inputPartitions, outputPartitions = 4, 2
+	confirmationTopic                 = "shop-confirmations"
 )
 
 // kafka is the brokers, and a client that writes input and reads committed output.
@@ -57,7 +58,8 @@ func (k *kafka) start(ctx context.Context, dir string, h *hosts) error {
 	if err != nil {
 		return err
 	}
-	return errors.Join(k.createTopic(ctx, inputTopic, inputPartitions), k.createTopic(ctx, outputTopic, outputPartitions))
+	return errors.Join(k.createTopic(ctx, inputTopic, inputPartitions), k.createTopic(ctx, outputTopic, outputPartitions),
+		k.createTopic(ctx, confirmationTopic, 1))
 }
 
 func (k *kafka) createTopic(ctx context.Context, topic string, partitions int32) error {

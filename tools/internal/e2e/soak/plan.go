@@ -36,10 +36,13 @@ const (
 	erase = "erase a key"
 	purge = "erase and purge a key"
 
+	killAll  = "outage: kill all Weir processes"
+	pauseJob = "outage: pause the application"
+
 	none = ""
 )
 
-// deckSize is the number of rounds that have every kind of fault.
+// deckSize is the number of rounds that have every kind of fault, except outages.
 const deckSize = 8
 
 // A round draws a fault from each deck. A kind that is listed twice occurs twice as often. Most
@@ -67,7 +70,7 @@ var damages = []damage{
 	{"slightly slow down", network.Fault{Delay: 200 * time.Millisecond}, network.Fault{Delay: 200 * time.Millisecond}},
 }
 
-// roundInterval gives 375 faults in 90 minutes.
+// roundInterval gives about 390 faults in 90 minutes.
 const roundInterval = 45 * time.Second
 
 type fault struct {
@@ -105,6 +108,7 @@ func plan(duration time.Duration, seed uint64) []round {
 	random := rand.New(rand.NewPCG(seed, 2))
 	between := func(from, to int) time.Duration { return time.Duration(from+random.IntN(to-from)) * time.Millisecond }
 	rounds := make([]round, max(deckSize, int(duration/roundInterval)))
+	spared := func(i int) bool { return i >= max(deckSize, len(rounds)/5) && i < len(rounds)*9/10 }
 	for _, kinds := range decks {
 		drawn := 0
 		for i := range rounds {
@@ -115,7 +119,7 @@ func plan(duration time.Duration, seed uint64) []round {
 			if kind == none {
 				continue
 			}
-			spareLeader := i >= max(len(kinds), len(rounds)/5) && i < len(rounds)*9/10
+			spareLeader := spared(i)
 			if spareLeader {
 				kind = cmp.Or(substitutes[kind], kind)
 			}
@@ -126,5 +130,15 @@ func plan(duration time.Duration, seed uint64) []round {
 			drawn++
 		}
 	}
-	return rounds
+	// An outage has a round of its own, because another fault could delay it until after its timeout.
+	var all []round
+	for i, r := range rounds {
+		switch all = append(all, r); {
+		case i%deckSize == 1 && !spared(i):
+			all = append(all, round{{kind: killAll}})
+		case i%deckSize == 5:
+			all = append(all, round{{kind: pauseJob}})
+		}
+	}
+	return all
 }

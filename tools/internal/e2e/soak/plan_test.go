@@ -19,6 +19,9 @@ func TestShortPlanHasEveryFault(t *testing.T) {
 				}
 			}
 		}
+		if counts[killAll] == 0 || counts[pauseJob] == 0 {
+			t.Errorf("seed %d lacks an outage: %v", seed, counts)
+		}
 		for _, d := range damages {
 			if !slices.ContainsFunc(slices.Concat(rounds...), func(f fault) bool { return strings.HasPrefix(f.kind, "path") && f.damage == d }) {
 				t.Errorf("seed %d does not %s a path", seed, d.name)
@@ -33,7 +36,7 @@ func TestFullPlanHas300FaultsAndSparesTheLeaderForAnHour(t *testing.T) {
 		t.Fatalf("%d faults, want at least 300", n)
 	}
 	from, to := len(rounds)*20/90, len(rounds)*80/90
-	if counts := countKinds(rounds[from:to]); counts[killLeader]+counts[freezeLeader]+counts[leaderPathToKafka]+counts[purge] > 0 {
+	if counts := countKinds(rounds[from:to]); counts[killLeader]+counts[freezeLeader]+counts[leaderPathToKafka]+counts[purge]+counts[killAll] > 0 {
 		t.Errorf("minutes 20 to 80 have the faults %v", counts)
 	}
 	if countKinds(rounds[to:])[killLeader] == 0 {

@@ -73,7 +73,7 @@ func runTest(ctx context.Context, c *cluster, summary *report) error {
 	planned := countKinds(plan(r.duration, r.seed))
 	r.profiles = profiles{users: &r.users, operator: &r.app.client, model: r.model, count: planned[erase] + planned[purge] + keptProfiles}
 	r.sampler = sampler{began: time.Now(), csv: samples, series: map[seriesID]*series{}}
-	r.injector = injector{cluster: c, app: &r.app, bank: b, profiles: &r.profiles, sampler: &r.sampler, counts: map[string]int{}}
+	r.injector = injector{cluster: c, app: &r.app, users: &r.users, bank: b, profiles: &r.profiles, sampler: &r.sampler, counts: map[string]int{}}
 
 	if err := inOrder(ctx, r.setUp, r.startOutput, r.deploy, r.profiles.open, r.startCheckers, r.applyLoad, r.finish); err != nil {
 		end(err)
@@ -157,7 +157,7 @@ func (r *run) startCheckers(ctx context.Context) error {
 	}
 	checkProgress := func(context.Context) error { return r.model.Missing(time.Now().Add(-stallLimit)) }
 	for _, check := range []func(context.Context) error{r.cluster.checkProcesses, r.app.checkStatus, r.checkTables, r.users.takeTicket, r.profiles.checkRandom,
-		r.backups.verifyNew, checkProgress} {
+		r.app.checkRandomHistory, r.backups.verifyNew, checkProgress} {
 		r.start(func() error { return every(ctx, 2*time.Second, check) })
 	}
 	return nil
@@ -210,7 +210,7 @@ func (r *run) finish(ctx context.Context) error {
 	if r.final, err = readState(ctx, r.app.client); err != nil {
 		return err
 	}
-	return r.final.checkFinal(r.model)
+	return errors.Join(r.final.checkFinal(r.model), r.app.checkFinalHistories(ctx, r.final))
 }
 
 // restore acts as if the cluster had been lost when the input ended. The checkers must have ended,

@@ -5,6 +5,7 @@ package model
 import (
 	"fmt"
 	"maps"
+	"math"
 	"sync"
 	"time"
 )
@@ -27,6 +28,9 @@ const (
 	CartQuery   = "cart query"
 	CartRecord  = "cart record"
 	CartResult  = "cart result"
+
+	StatementLine = "statement line"
+	Reservation   = "reservation"
 )
 
 // Payment is an input record.
@@ -80,6 +84,9 @@ type Model struct {
 	items     items
 	carts     carts
 	profiles  map[string]*profile
+
+	unlisted   []Payment            // those without a statement line yet
+	statements map[string]statement // by merchant
 }
 
 // New returns a model without input.
@@ -87,8 +94,8 @@ func New() *Model {
 	return &Model{
 		accounts: map[string][]*entry{}, merchants: map[string]int64{}, pending: map[resultID]expectation{},
 		totals: map[string]int{}, calls: map[string]Result{}, views: map[viewID]int64{},
-		ledger: ledger{positions: map[string]position{}},
-		items:  items{rows: map[string]*item{}, behind: map[string]*item{}}, profiles: map[string]*profile{},
+		ledger: ledger{positions: map[string]position{}}, statements: map[string]statement{},
+		items: items{rows: map[string]*item{}, behind: map[string]*item{}}, profiles: map[string]*profile{},
 	}
 }
 
@@ -110,6 +117,23 @@ func (m *Model) Add(p Payment) {
 	}
 	m.windows.add(p)
 	m.expectWindows(p.At - MaxDisorder)
+	m.unlisted = append(m.unlisted, p)
+	m.expectLines(p.At - MaxDisorder)
+}
+
+// EndInput expects all results that wait for the watermark.
+func (m *Model) EndInput() {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	m.expectWindows(math.MaxInt64)
+	m.expectLines(math.MaxInt64)
+}
+
+// Reserve expects the outcome of a reservation.
+func (m *Model) Reserve(key, outcome string) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	m.expect(Reservation, key, outcome, nil)
 }
 
 func (m *Model) expect(kind, id, value string, payment *entry) {

@@ -38,6 +38,9 @@ func correct() []Result {
 		{Kind: Session, ID: "a 100000..103000", Value: "3 6301"},
 		{Kind: Tumbling, ID: "m 100000..105000", Value: "2 6101"},
 		{Kind: Tumbling, ID: "n 100000..105000", Value: "1 200"},
+		{Kind: StatementLine, ID: "a-1", Value: "1 0"},
+		{Kind: StatementLine, ID: "a-2", Value: "2 1"},
+		{Kind: StatementLine, ID: "a-3", Value: "1 0"},
 	}
 	for start := 65; start <= 100; start += 5 {
 		results = append(results, Result{Kind: Sliding, ID: fmt.Sprintf("all %d000..%d000", start, start+40), Value: "3 6301"})

@@ -2,7 +2,6 @@ package model
 
 import (
 	"fmt"
-	"math"
 	"slices"
 )
 
@@ -57,11 +56,4 @@ func (m *Model) expectWindows(earliest int64) {
 		m.expect(w.kind, fmt.Sprintf("%s %d..%d", w.key, w.start, w.end), fmt.Sprint(w.count, w.cents), nil)
 		return true
 	})
-}
-
-// EndInput expects all open windows.
-func (m *Model) EndInput() {
-	m.mu.Lock()
-	defer m.mu.Unlock()
-	m.expectWindows(math.MaxInt64)
 }

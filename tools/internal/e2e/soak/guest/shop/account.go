@@ -50,6 +50,8 @@ func Register(release string, fee func(cents int64) int64) {
 	registerCarts()
 	registerProfiles()
 	registerWindows()
+	registerStatements()
+	registerReservations()
 }
 
 func pay(c *weir.Call, p payment, release string, fee int64) {
@@ -69,6 +71,7 @@ func pay(c *weir.Call, p payment, release string, fee int64) {
 	c.Egress("balances").PutJSON(c.Key(), a)
 	c.Send("shop/session", c.Key(), p.Cents)
 	c.Send("shop/tumbling", p.Merchant, p.Cents)
+	c.SendString("shop/statement#line", p.Merchant, id)
 	if p.Order {
 		startOrder(c, id, p)
 	}
