@@ -33,7 +33,7 @@ func (t *tenant) setUp(ctx context.Context) error {
 		}
 	}
 	for _, line := range []string{
-		"quota set noisy --slots 4 --fuel 200000000 --state 4MiB",
+		"quota set noisy --slots 4 --fuel 200000000 --state 1MiB",
 		"policy set noisy --brokers= --hosts= --read-topics noisy-* --write-topics noisy-* --groups noisy*",
 	} {
 		if err := t.cluster.admin.apply(ctx, line); err != nil {
