@@ -11,6 +11,7 @@ import (
 	"github.com/weir-run/weir/internal/shared/replayplan"
 	guests "github.com/weir-run/weir/internal/testenv/workflowguest"
 	"github.com/weir-run/weir/router"
+	"github.com/weir-run/weir/runtime/jobmanager"
 	"github.com/weir-run/weir/runtime/runtimetest"
 	"github.com/weir-run/weir/sdk/abi"
 )
@@ -245,6 +246,64 @@ func TestTheReportListsInputThatOvertookAHeldResult(t *testing.T) {
 		r.undo()
 		r.has("bob", "b")
 		r.overtook("bob cat")
+		view := expectAttention(r.t, r.Cluster, "restore-report")
+		if text := fmt.Sprint(view.Attention.Items()); !strings.Contains(text, "2 input(s) may have overtaken") || strings.Contains(text, "another answer") {
+			r.t.Errorf("the warnings are %s", text)
+		}
+	})
+}
+
+func TestARepairDoesNotOvertakeAHeldResult(t *testing.T) {
+	deadlineTest(t, func(r *replayer) {
+		r.write("bob", "run")
+		r.has("bob", "won")
+		r.undo()
+		time.Sleep(time.Minute)
+		flow := jobmanager.RunID{Job: "job", Workflow: functions.TypeName{Namespace: "t", Name: "flow"}, Key: "bob>1>2"}
+		for _, dryRun := range []bool{true, false} {
+			done, err := r.Jobs.Workflows().Repair(r.t.Context(), jobmanager.Repair{RunID: flow, Move: true, DryRun: dryRun})
+			r.ok(done, err)
+			if len(done.Runs) == 0 {
+				r.t.Fatal("the repair has selected no run")
+			}
+		}
+		time.Sleep(time.Minute)
+		r.overtook("")
+	})
+}
+
+// The replay passes the timer's firing while the call whose result sets it is still held.
+func TestATimerAfterAHeldCallDoesNotRepeatSkippedOutput(t *testing.T) {
+	module := diary(false)
+	write := module[0].Run
+	module[0].Run = func(c *runtimetest.Call) error {
+		if abi.PseudoHeader(c.Ext, abi.HeaderStatus) == nil {
+			return write(c)
+		}
+		c.SendLater("t/diary", c.Key, []byte("t"), 60_000, "")
+		return nil
+	}
+	replayTest(t, func(r *replayer) {
+		r.Modules["delayed"] = module
+		r.deploy("delayed", 1)
+		r.point = r.keep()
+		r.write("bob", "call")
+		time.Sleep(2 * time.Minute)
+		r.has("bob", "t")
+		published := r.Broker.Count("out")
+		r.undo()
+		r.has("bob", "")
+		r.crash()
+		r.deploy("delayed", 3)
+		r.decide("bob", replayplan.Complete)
+		time.Sleep(5 * time.Second)
+		r.ok(r.Jobs.AcknowledgeRestoreReport(r.t.Context(), "job"))
+		time.Sleep(2 * time.Minute)
+		r.has("bob", "t")
+		r.counts("output", r.Broker.Count("out"), published)
+		r.write("bob", "call")
+		time.Sleep(2 * time.Minute)
+		r.counts("output after new input", r.Broker.Count("out"), published+1)
 	})
 }
 

@@ -24,6 +24,7 @@ type Recorder struct {
 	// records which calls the original made until then.
 	OriginalGone int64
 
+	expires      int64 // of an acknowledged report, in Unix ms
 	holdsFor     int64 // see checkpoint.Manifest.Report
 	holdsUntil   int64 // Unix ms; 0 while timers wait after the start
 	holdsRepeats bool  // calls that MayRepeat need a decision
@@ -45,6 +46,7 @@ type Change struct {
 func NewRecorder(m *checkpoint.Manifest, tasks int) Recorder {
 	r := Recorder{OriginalGone: m.Report.Resumed, Rereads: m.Report.Rereads, holdsFor: m.Report.HoldsFor, holdsRepeats: m.Report.HoldsCalls}
 	if !m.Report.Open() {
+		r.expires = m.Report.Expires
 		if m.Report.HoldsCalls {
 			r.Expires = m.Report.Expires
 		}
@@ -56,6 +58,9 @@ func NewRecorder(m *checkpoint.Manifest, tasks int) Recorder {
 	}
 	return r
 }
+
+// Exists reports whether the job has a report at a time, acknowledged or not.
+func (r *Recorder) Exists(at int64) bool { return r.Open || at < r.expires }
 
 // NeedsEra reports whether Holds or MayRepeat can be true in this attempt.
 func (r *Recorder) NeedsEra() bool { return r.HoldsCalls || r.holdsFor != 0 }

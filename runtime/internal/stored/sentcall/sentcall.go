@@ -65,6 +65,10 @@ type Pause struct {
 // of another key has paused.
 const PauseItem, MarkItem = "pause", "asked"
 
+// MissedItem, followed by the cause of a timer, has an empty Pause at the timer's owner. The timer has
+// published its output before the restore, and the replay had not set it yet when it passed that firing.
+const MissedItem = "missed "
+
 // Record is a value that this package stores.
 type Record interface{ Call | Decided | Run | Pause }
 

@@ -53,7 +53,7 @@ func OfReport(job string, m *checkpoint.Manifest) checkpoint.Warnings {
 	}
 	var changed int64
 	for kind, n := range r.Counts {
-		if !slices.Contains([]report.Kind{report.Unchecked, report.Gap, report.Missing}, report.Kind(kind)) {
+		if !slices.Contains([]report.Kind{report.Unchecked, report.Gap, report.Missing, report.Overtook}, report.Kind(kind)) {
 			changed += n
 		}
 	}
@@ -62,6 +62,9 @@ func OfReport(job string, m *checkpoint.Manifest) checkpoint.Warnings {
 		text = "the report of new offsets is not acknowledged"
 	} else if changed > 0 {
 		text += fmt.Sprintf(", and %d request(s) got another answer in its replay", changed)
+	}
+	if n := r.Counts[string(report.Overtook)]; n > 0 {
+		text += fmt.Sprintf("; %d input(s) may have overtaken the result of a held call", n)
 	}
 	if r.HoldsCalls {
 		text += "; decide any held calls first"

@@ -203,20 +203,16 @@ func acknowledge(ctx context.Context, h *master.Handle, c *snapshots.Snapshot) e
 		return err
 	}
 	defer release()
-	var delta checkpoint.FileRef
-	if len(seen.Report.Counts) > 0 || mayHaveCalls(c) {
-		if delta, err = files.Create(ctx, func(w *checkpoint.Writer) error { return expireEntries(ctx, c, closed.Report.Expires, w) }); err != nil {
-			return err
-		}
+	delta, err := files.Create(ctx, func(w *checkpoint.Writer) error { return expireEntries(ctx, c, closed.Report.Expires, w) })
+	if err != nil {
+		return err
 	}
 	return h.RewriteAndWait(ctx, master.Rewrite{Detail: "the report of the restore was acknowledged", Apply: func(_ context.Context, e *rewrite.Edit) error {
 		m := e.Manifest
 		if m.Restored != seen.Restored || !maps.Equal(m.Report.Counts, seen.Report.Counts) || !slices.Equal(m.Erasures, seen.Erasures) || !m.Report.Open() {
 			return notAcknowledged("the report of job %s has just changed; nothing was changed\nread it with weir restore-report %[1]s, and try again", h.Name)
 		}
-		if delta.Name != "" {
-			e.AddDelta(delta)
-		}
+		e.AddDelta(delta)
 		facts.AcknowledgeReport(m, now)
 		return nil
 	}})

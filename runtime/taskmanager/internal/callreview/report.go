@@ -212,6 +212,29 @@ func (p *Report) WriteMark(function uint16, key []byte, marked bool) error {
 	return r.write(p, nil)
 }
 
+func (p *Report) readMissed(name, cause []byte) (record[sentcall.Pause], error) {
+	function, owner, _, _ := delayed.SplitKey(name)
+	return readRecord[sentcall.Pause](p, sentcall.RunState, function, owner, append([]byte(sentcall.MissedItem), cause...))
+}
+
+// NoteMissed stores that a replay has passed the firing of a timer before it has set that timer.
+func (p *Report) NoteMissed(name, cause []byte) error {
+	r, err := p.readMissed(name, cause)
+	if err != nil || !p.Scope.Report.Open {
+		return err
+	}
+	return r.write(p, &sentcall.Pause{})
+}
+
+// Missed reports whether NoteMissed has stored a timer.
+func (p *Report) Missed(name []byte, timer *delayed.Entry) (bool, error) {
+	if !p.Scope.Report.Exists(p.Scope.Now) {
+		return false, nil
+	}
+	r, err := p.readMissed(name, inputlog.AppendCause(nil, timer))
+	return r.entry.Present, err
+}
+
 // RunCause returns the sentcall.Call.Cause of the calls of a run.
 func RunCause(run uint64) []byte { return binary.LittleEndian.AppendUint64(nil, run) }
 

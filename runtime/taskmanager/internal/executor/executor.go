@@ -53,7 +53,6 @@ type Executor struct {
 
 	batches    []plain.Invocation  // by module
 	control    []functions.Message // see RunQueued
-	missed     map[string]bool     // the causes of the timers that FireAgain did not find
 	fired      []statestore.Entry  // scratch for Fire
 	timerBytes scratch.Arena       // backs the timers in the batches
 	followsLog bool                // see FollowLog
@@ -64,7 +63,7 @@ type Executor struct {
 // New returns an Executor. It creates module instances on demand, unless Start does so first.
 func New(t effects.Task, c guest.Config) *Executor {
 	x := &Executor{Task: t, effects: effects.New(t, c.Seed), batches: make([]plain.Invocation, len(t.Scope.Plan.Modules))}
-	x.Shares.task, x.missed = &x.Task, map[string]bool{}
+	x.Shares.task = &x.Task
 	x.guest = guest.NewRunner(x.effects, c)
 	x.plain = plain.New(x.effects, x.guest, nil)
 	return x

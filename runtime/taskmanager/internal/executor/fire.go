@@ -71,8 +71,8 @@ func (x *Executor) Fire(from *timers.Index, alarms []timers.Alarm) (batched bool
 			from.Requeue(alarms[f.Alarm:])
 			break
 		}
-		if x.Fired != nil && !d.Event {
-			x.noteFired(e.Key, &d)
+		if err := x.noteFired(e.Key, &d); err != nil {
+			return false, err
 		}
 		if b == nil {
 			x.sendDelayed(&d)

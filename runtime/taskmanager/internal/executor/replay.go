@@ -15,9 +15,6 @@ import (
 	"github.com/weir-run/weir/statestore"
 )
 
-// maxMissed limits Executor.missed to about 30 MB. Further timers publish their output again.
-const maxMissed = 1 << 18
-
 // FireAgain fires the timer of an entry of the input log, if the replay has set it too. Its message
 // gets the extensions marks. If it must wait for a held call, it only becomes due.
 func (x *Executor) FireAgain(e *inputlog.Entry, marks []byte) (fired bool, _ error) {
@@ -37,8 +34,11 @@ func (x *Executor) FireAgain(e *inputlog.Entry, marks []byte) (fired bool, _ err
 	}
 	var d timers.Delayed
 	if !entries[0].Present || d.Parse(name, entries[0].Value) != nil || !e.IsTimer(&d) { // Fire reports damage
-		if identity.IsQuiet(marks) && functions.Ext(e.Message.Ext, tags.Delay) != nil && len(x.missed) < maxMissed {
-			x.missed[string(e.Message.Ext)] = true
+		if identity.IsQuiet(marks) && functions.Ext(e.Message.Ext, tags.Delay) != nil {
+			if err := x.Calls.Holds.NoteMissed(name, e.Message.Ext); err != nil {
+				return false, err
+			}
+			x.Scope.Changed()
 		}
 		if x.Timers.Paused().Behind(e.Message.Key) && e.Flags&inputlog.Idle != 0 {
 			x.Calls.Holds.ReportOvertaking(&e.Message, e.Time())
@@ -70,11 +70,16 @@ func (x *Executor) FireAgain(e *inputlog.Entry, marks []byte) (fired bool, _ err
 
 // noteFired keeps a firing. If a replay has set the timer after its place had passed, as after a slow
 // service call, it fires here without output.
-func (x *Executor) noteFired(name []byte, d *timers.Delayed) {
+func (x *Executor) noteFired(name []byte, d *timers.Delayed) error {
+	if x.Fired == nil || d.Event {
+		return nil
+	}
 	x.Fired(name, d)
-	if len(x.missed) > 0 && x.missed[string(inputlog.AppendCause(nil, d))] {
+	missed, err := x.Calls.Holds.Missed(name, d)
+	if missed {
 		d.Message.Ext = functions.AppendExt(slices.Clip(d.Message.Ext), tags.Quiet, nil)
 	}
+	return err
 }
 
 // indexUnnamed fills Applier.Unnamed, unless it is set.

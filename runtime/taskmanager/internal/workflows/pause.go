@@ -44,8 +44,11 @@ func isNotice(m *functions.Message) bool {
 	return ok && step.Number == outbound.NoticeStep
 }
 
-// IsInput reports whether m can change what a run does.
+// IsInput reports whether m can change what a run does, other than as an operator's repair.
 func IsInput(m *functions.Message) bool {
+	if functions.Ext(m.Ext, tags.Repair) != nil {
+		return false
+	}
 	step, ok := held.StepIn(m.Ext)
 	return (!ok || step.Number != 0 && step.Number < gateStep) && !onlyReads(string(abi.PseudoHeader(m.Ext, abi.HeaderHandler)))
 }
