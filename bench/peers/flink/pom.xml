@@ -4,7 +4,7 @@
   <artifactId>peer-flink</artifactId>
   <version>1</version>
   <properties>
-    <flink.version>2.2.1</flink.version>
+    <flink.version>2.3.0</flink.version>
   </properties>
   <dependencies>
     <dependency>

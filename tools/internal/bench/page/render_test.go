@@ -94,6 +94,17 @@ func TestUnfitResultsAreNotPublished(t *testing.T) {
 	}
 }
 
+func TestATableNamesAnotherFlink(t *testing.T) {
+	checkout(t)
+	edit(t, "peers-disk.json", `"versions": "[^"]+`, `"versions": "weir abc, Apache Flink 9.9.9`)
+	if err := page.Publish(page.LocalDir); err != nil {
+		t.Fatal(err)
+	}
+	if n := strings.Count(read(t, page.ResultsPage), ", with Flink 9.9.9."); n != 1 {
+		t.Errorf("the page names that version %d times, want once", n)
+	}
+}
+
 func TestDerivedFigures(t *testing.T) {
 	checkout(t)
 	edit(t, "peers-six.json", `"rows".*`, `"baseline": "old", "rows": [

@@ -99,11 +99,14 @@ func load(dir string) (*results, error) {
 	return r, nil
 }
 
-// Origin returns a line that names a run's commit and machine, unless they are the page's.
+// Origin returns a line that names a run's commit, machine and Flink version, unless they are the page's.
 func (r *results) Origin(versions, machine string) string {
 	commit := versionOf("weir", versions)
 	if commit == r.Commit && machine == r.Machine {
 		return ""
+	}
+	if flink := versionOf("Flink", versions); flink != "" && flink != versionOf("Flink", r.Nexmark.Versions) {
+		machine += ", with Flink " + flink
 	}
 	return fmt.Sprintf("\nThis table is from commit %s, on %s.", commit, machine)
 }
