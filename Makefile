@@ -47,6 +47,7 @@ LESS_GC = GOGC=400 GOMEMLIMIT=1536MiB
 
 # PART=2/6 selects the tests whose names have 2, 8, 14, ... characters, so each test is in one part.
 part    = $(word $(1),$(subst /, ,$(PART)))
+unexport part # if the environment has that name, make would call the function without an argument
 IN_PART = $(if $(PART),-run '^(.{$(call part,2)})*.{$(call part,1)}$$')
 
 .DEFAULT_GOAL := help
