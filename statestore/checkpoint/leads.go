@@ -8,17 +8,28 @@ import (
 )
 
 // Leads returns ErrExists if another leader has appended between Latest and this call. It checks
-// two files, or four during an Append, for which it waits only if they are inconclusive.
+// two files, or four during an Append, for which it waits only if they are inconclusive. The log can grow
+// faster than that, so an Append that begins during the call and succeeds is proof too.
 func (l *Log) Leads(ctx context.Context) error {
+	l.mu.Lock()
+	earlier := l.appended // the appends that have begun before this call
+	if l.writing != nil {
+		earlier++
+	}
+	l.mu.Unlock()
 	if err := l.storage.Refresh(ctx, strings.TrimSuffix(l.prefix, "/")); err != nil {
 		return fmt.Errorf("manifest log %s: %w", l.prefix, err)
 	}
 	for {
 		l.mu.Lock()
 		ended, writing, next, seal, coming := l.ended, l.writing, l.next(), l.seal, l.coming
+		proven := l.appended > earlier
 		l.mu.Unlock()
 		if ended != nil {
 			return fmt.Errorf("manifest log %s: the term has ended: %w", l.prefix, ended)
+		}
+		if proven {
+			return nil
 		}
 		if writing != nil {
 			if seal != nil && l.endsBeside(ctx, next, seal, coming) {

@@ -1,10 +1,12 @@
 package checkpoint_test
 
 import (
+	"context"
 	"errors"
 	"sync/atomic"
 	"testing"
 	"testing/synctest"
+	"time"
 
 	"github.com/weir-run/weir/statestore/checkpoint"
 )
@@ -85,6 +87,38 @@ func TestWhoLeadsIsToldSoWhileItsManifestIsWritten(t *testing.T) {
 			})
 		})
 	}
+}
+
+// slowOpens makes a check of the log take longer than an Append.
+type slowOpens struct{ checkpoint.Storage }
+
+func (s slowOpens) Open(ctx context.Context, name string) (checkpoint.File, error) {
+	time.Sleep(50 * time.Millisecond)
+	return s.Storage.Open(ctx, name)
+}
+
+func TestLeadsReturnsWhileManifestsAreAppendedWithoutAPause(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		log := checkpoint.OpenLog(slowOpens{&checkpoint.MemoryStorage{}}, "jobs/a")
+		if _, err := log.Latest(t.Context()); err != nil {
+			t.Fatal(err)
+		}
+		appendTo(t, log, 1)
+		told := make(chan error, 1)
+		go func() {
+			time.Sleep(10 * time.Millisecond)
+			told <- log.Leads(t.Context())
+		}()
+		for number := uint64(2); number < 20; number++ {
+			appendTo(t, log, number)
+		}
+		if len(told) == 0 {
+			t.Error("Leads has not returned during 18 appends")
+		}
+		if err := <-told; err != nil {
+			t.Error(err)
+		}
+	})
 }
 
 func TestWhoWritesUnderANumberThatWasSweptDoesNotLead(t *testing.T) {

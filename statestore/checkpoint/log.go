@@ -24,18 +24,19 @@ type Log struct {
 	storage Storage
 	prefix  string // ends in '/'
 
-	mu      sync.Mutex        // guards what follows
-	ended   error             // why the term ended; Append fails once it is set
-	opened  bool              // Latest has succeeded
-	numbers []uint64          // of manifests that exist, ascending
-	seal    []byte            // the last line of the newest manifest
-	writing chan struct{}     // closed when the current Append ends; nil if there is none
-	coming  []byte            // the last line of the manifest being written
-	term    uint64            // see Term
-	minTerm uint64            // for later manifests; above that of any write still in flight
-	indexed map[uint64]bool   // the manifests that lastUse covers
-	lastUse map[string]uint64 // by file, the newest manifest that names it
-	doomed  map[string]bool   // files to delete unless a retained manifest lists them
+	mu       sync.Mutex        // guards what follows
+	ended    error             // why the term ended; Append fails once it is set
+	opened   bool              // Latest has succeeded
+	numbers  []uint64          // of manifests that exist, ascending
+	seal     []byte            // the last line of the newest manifest
+	writing  chan struct{}     // closed when the current Append ends; nil if there is none
+	coming   []byte            // the last line of the manifest being written
+	appended uint64            // the number of successful appends
+	term     uint64            // see Term
+	minTerm  uint64            // for later manifests; above that of any write still in flight
+	indexed  map[uint64]bool   // the manifests that lastUse covers
+	lastUse  map[string]uint64 // by file, the newest manifest that names it
+	doomed   map[string]bool   // files to delete unless a retained manifest lists them
 }
 
 // OpenLog returns the log below a prefix such as "jobs/ab12". It does no I/O.
@@ -264,6 +265,7 @@ func (l *Log) Append(ctx context.Context, m *Manifest) error {
 		return fmt.Errorf("append manifest %d: %w", m.Number, err)
 	}
 	l.numbers, l.seal = append(l.numbers, m.Number), stored
+	l.appended++
 	l.index(m.Number, files)
 	return nil
 }
