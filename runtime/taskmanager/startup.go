@@ -265,6 +265,7 @@ func (s *startup) newTask(ctx context.Context, state *restore.State, log *slog.L
 		t.output.DryRun = dryrun.NewRecorder(t.scope, state.Backend, &s.deploy.Version.Dictionary)
 	} else {
 		t.scope.Secret, t.scope.TimeRestarts = s.deploy.Manifest.Secret, s.deploy.Manifest.TimeRestarts
+		t.scope.Provisional = s.deploy.Manifest.RanAt == 0
 		t.scope.Report = report.NewRecorder(s.deploy.Manifest, job.Parallelism)
 	}
 	t.state = keyed.New(t.scope, state.Backend)

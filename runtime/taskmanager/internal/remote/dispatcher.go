@@ -97,7 +97,7 @@ type address struct {
 	key      []byte
 	pending  []byte // encoded messages; append-only, because snapshots share them
 	inChunk  bool   // the spare capacity of pending belongs to other addresses
-	named    uint64 // the trigger whose checkpoint stores the last origin that name has added, or 0
+	named    uint64 // the trigger whose checkpoint makes the IDs of pending final, or 0
 	retry    retryState
 }
 

@@ -27,16 +27,22 @@ type messageIDs struct {
 }
 
 // name returns m, or a copy with a random origin if it has none, such as a timer from before the
-// endpoint opted in. Its address then waits until a checkpoint has stored that origin.
+// endpoint opted in. Its address waits for a checkpoint if the ID could still change: because that
+// origin is not stored yet, or because the job's secret is provisional.
 func (d *Dispatcher) name(a *address, m *functions.Message) *functions.Message {
-	if !a.function.endpoint.spec.Described() || identity.Known(m) || mustRead(m) {
+	if !a.function.endpoint.spec.Described() || mustRead(m) {
 		return m
 	}
-	named := *m
-	named.Ext = identity.Of(m).Replace(m.Ext)
+	if !identity.Known(m) {
+		named := *m
+		named.Ext = identity.Of(m).Replace(m.Ext)
+		m = &named
+	} else if !d.Scope.Provisional || d.Calls.LastCommitted() > 0 {
+		return m
+	}
 	a.named, d.ids.awaited = d.Scope.Trigger+1, d.Scope.Trigger+1
 	d.Scope.Changed()
-	return &named
+	return m
 }
 
 // postpone reports whether an address must wait for a commit, and then schedules its next check.

@@ -233,6 +233,22 @@ func TestAMessageWithoutAnOriginWaitsUntilItsIDIsStored(t *testing.T) {
 	}
 }
 
+func TestANewJobDeliversNoIDBeforeItsFirstCheckpoint(t *testing.T) {
+	s := newService(t, &functions.EndpointTypes{})
+	s.Scope.Provisional = true
+	s.send("k", "first")
+	s.Must(s.dispatcher.Turn())
+	if !s.dispatcher.AwaitsCommit() {
+		t.Fatal("the message does not wait for a checkpoint")
+	}
+	s.Scope.Trigger++
+	s.Calls.Committed(s.Scope.Trigger)
+	s.Scope.Steady += 1000
+	s.call("first", done(1))
+	s.send("k", "second")
+	s.call("second", done(1))
+}
+
 func TestOnlyTheSameHandlerShowsThatARecordIsAtFault(t *testing.T) {
 	for _, c := range []struct {
 		types   *functions.EndpointTypes

@@ -35,6 +35,7 @@ type Scope struct {
 	Secret       []byte // see checkpoint.Manifest; if it is nil, messages do not pass on their identity
 	TimeRestarts int64  // see checkpoint.Manifest
 	LastRestore  uint64 // Manifest.Restored
+	Provisional  bool   // the job may have no checkpoint yet, so a failure may delete it with its Secret
 
 	Restored   bool             // messages may have tags.Quiet
 	Repeats    bool             // the attempt starts from a restore point, whose pending work gets that tag
