@@ -39,3 +39,10 @@ func TestEachFeatureBugHasItsOwnCondition(t *testing.T) {
 		t.Error("a bug without a test is accepted")
 	}
 }
+
+func TestTheFeatureBugsMatchTheCode(t *testing.T) {
+	t.Chdir("../../..")
+	if _, _, err := plantFeatures(); err != nil {
+		t.Errorf("%s: %v", featureFile, err)
+	}
+}
