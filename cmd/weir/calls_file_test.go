@@ -11,6 +11,7 @@ import (
 	"strings"
 	"sync/atomic"
 	"testing"
+	"time"
 	"unicode/utf16"
 
 	"github.com/weir-run/weir/deploy"
@@ -75,6 +76,9 @@ func newHeldShop(t *testing.T, keys, each int) *heldShop {
 	t.Cleanup(server.Close)
 	h.url = server.URL
 	h.weir("restored", "rollback", "shop", "--with-state", "--yes")
+	for strings.Contains(h.weir("restored", "restore-report", "shop", "--limit", "1"), "the replay is still running") {
+		time.Sleep(100 * time.Millisecond) // the rollback does not wait for a slow replay
+	}
 	for line := range strings.Lines(h.weir("", "calls", "export", "shop")) {
 		var call struct{ ID, RequestBody string }
 		if err := json.Unmarshal([]byte(line), &call); err != nil {
