@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"maps"
 	"regexp"
 	"slices"
 	"strconv"
@@ -144,7 +145,7 @@ func (c *Catalog) FailUnfinished(ctx context.Context) error {
 		}
 	}
 	c.background.Go(func() error {
-		for name, release := range held {
+		for _, name := range slices.Sorted(maps.Keys(held)) {
 			s, err := checkpoint.ReadSavepoint(ctx, c.storage, name)
 			if err == nil && s.State == checkpoint.SavepointBegun {
 				err = s.Fail(ctx, c.storage, "the JobManager stopped while writing it")
@@ -152,7 +153,7 @@ func (c *Catalog) FailUnfinished(ctx context.Context) error {
 			if err != nil && !errors.Is(err, checkpoint.ErrExists) && ctx.Err() == nil { // ErrExists means it was completed meanwhile
 				c.log.Warn("cannot clean up an unfinished savepoint; retrying at the next start", "savepoint", name, "err", err)
 			}
-			release()
+			held[name]()
 		}
 		return nil
 	})
