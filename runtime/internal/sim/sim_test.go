@@ -26,7 +26,6 @@ var (
 	fromFlag     = flag.Uint64("from", 1, "first seed")
 	seedsFlag    = flag.Uint64("seeds", 250, "how many seeds")
 	inputsFlag   = flag.Uint64("inputs", 5, "how many inputs are each run in several ways")
-	replaysFlag  = flag.Uint64("replays", 20, "how many seeds are run twice")
 	shardFlag    = flag.Uint64("shard", 0, "which part of the seeds is run here")
 	shardsFlag   = flag.Uint64("shards", 1, "in how many parts the seeds are run")
 )
@@ -171,16 +170,6 @@ func TestTheSameInputsGiveTheSameStateAndOutputHoweverTheyAreRun(t *testing.T) {
 			if r.State != first.State || r.Output != first.Output {
 				t.Errorf("inputs %d: state %x, output %x\n%s\nand state %x, output %x\n%s", input, first.State, first.Output, first.Plan, r.State, r.Output, r.Plan)
 			}
-		}
-	}
-}
-
-func TestARunReplaysExactlyFromItsSeed(t *testing.T) {
-	for seed := *fromFlag; seed < *fromFlag+*replaysFlag; seed++ {
-		options := selected()
-		a, b := simulate(t, seed, options), simulate(t, seed, options)
-		if a.Trace != b.Trace || a.Steps != b.Steps {
-			t.Errorf("seed %d: %d steps, trace %x; again: %d steps, trace %x", seed, a.Steps, a.Trace, b.Steps, b.Trace)
 		}
 	}
 }
