@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"slices"
 	"strings"
 
 	"github.com/spf13/cobra"
@@ -144,8 +145,20 @@ var repeatTexts = map[string]string{
 // listedPurges limits the rows for runs that were purged without anything further to report.
 const listedPurges = 10
 
+// commonNotes returns the notes that every run has, if there are several runs.
+func commonNotes(done *jobmanager.RepairedRuns) []string {
+	if len(done.Runs) < 2 {
+		return nil
+	}
+	common := slices.Clone(done.Runs[0].Notes)
+	for i := range done.Runs {
+		common = slices.DeleteFunc(common, func(note string) bool { return !slices.Contains(done.Runs[i].Notes, note) })
+	}
+	return common
+}
+
 func repairRows(t *table, done *jobmanager.RepairedRuns, outcome, command string) {
-	listed := 0
+	listed, common := 0, commonNotes(done)
 	for i := range done.Runs {
 		r := &done.Runs[i]
 		if command == "purge" && !done.DryRun && listed >= listedPurges && r.Refusal == "" && len(r.Notes)+len(r.Effects) == 0 {
@@ -161,7 +174,9 @@ func repairRows(t *table, done *jobmanager.RepairedRuns, outcome, command string
 			t.row("discards", plural(r.Discarded, "step")+", and puts back "+plural(r.Signals, "signal"))
 		}
 		for _, note := range r.Notes {
-			t.row("note", note)
+			if !slices.Contains(common, note) {
+				t.row("note", note)
+			}
 		}
 		t.row()
 		if len(r.Effects) == 0 {
@@ -172,6 +187,9 @@ func repairRows(t *table, done *jobmanager.RepairedRuns, outcome, command string
 			t.row(e.Number, stepText(&e.WorkflowStep), stepStatus(&e.WorkflowStep), repeatTexts[e.Repeat])
 		}
 		t.row()
+	}
+	for _, note := range common {
+		t.row("each listed run", note)
 	}
 	if omitted := done.Repaired + done.Refused - listed; omitted > 0 {
 		t.row("not listed", plural(omitted, "run"))
