@@ -272,8 +272,8 @@ func TestARepairDoesNotOvertakeAHeldResult(t *testing.T) {
 	})
 }
 
-// The replay passes the timer's firing while the call whose result sets it is still held.
-func TestATimerAfterAHeldCallDoesNotRepeatSkippedOutput(t *testing.T) {
+// timerAfterCall is a diary whose call's result sets a timer for a minute.
+func timerAfterCall() runtimetest.Module {
 	module := diary(false)
 	write := module[0].Run
 	module[0].Run = func(c *runtimetest.Call) error {
@@ -283,8 +283,13 @@ func TestATimerAfterAHeldCallDoesNotRepeatSkippedOutput(t *testing.T) {
 		c.SendLater("t/diary", c.Key, []byte("t"), 60_000, "")
 		return nil
 	}
+	return module
+}
+
+// The replay passes the timer's firing while the call whose result sets it is still held.
+func TestATimerAfterAHeldCallDoesNotRepeatSkippedOutput(t *testing.T) {
 	replayTest(t, func(r *replayer) {
-		r.Modules["delayed"] = module
+		r.Modules["delayed"] = timerAfterCall()
 		r.deploy("delayed", 1)
 		r.point = r.keep()
 		r.write("bob", "call")
@@ -304,6 +309,30 @@ func TestATimerAfterAHeldCallDoesNotRepeatSkippedOutput(t *testing.T) {
 		r.write("bob", "call")
 		time.Sleep(2 * time.Minute)
 		r.counts("output after new input", r.Broker.Count("out"), published+1)
+	})
+}
+
+// If a restore goes back more than 7 days, such a timer can be due after the report's usual lifetime.
+// Stopping the job makes it that late, and is faster than running the job for as long.
+func TestSkippedOutputStaysSkippedForTheAgeOfThePoint(t *testing.T) {
+	replayTest(t, func(r *replayer) {
+		r.Modules["delayed"] = timerAfterCall()
+		r.deploy("delayed", 1)
+		r.point = r.keep()
+		r.write("bob", "call")
+		time.Sleep(20 * time.Minute)
+		published := r.Broker.Count("out")
+		r.undo()
+		r.has("bob", "")
+		r.decide("bob", replayplan.Complete)
+		time.Sleep(5 * time.Second)
+		r.ok(r.Jobs.AcknowledgeRestoreReport(r.t.Context(), "job"))
+		r.ok(r.Jobs.Cancel(r.t.Context(), "job"))
+		time.Sleep(7*24*time.Hour + 10*time.Minute)
+		r.ok(r.Jobs.Resume(r.t.Context(), "job"))
+		time.Sleep(2 * time.Minute)
+		r.has("bob", "t")
+		r.counts("output", r.Broker.Count("out"), published)
 	})
 }
 

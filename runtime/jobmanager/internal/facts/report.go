@@ -18,13 +18,18 @@ const reportLifetime = 7 * 24 * time.Hour
 func OpenReport(m *checkpoint.Manifest, point, undo uint64, holdsCalls bool) {
 	r := &m.Report
 	if !r.Open() {
-		r.Counts, r.Acknowledged, r.Expires = nil, 0, 0
+		r.Counts, r.Acknowledged, r.Expires, r.SkipsFor = nil, 0, 0, 0
 	}
 	if !r.HoldsCalls || !holdsCalls {
 		r.HoldsFor = 0
 	}
 	r.Backup, r.Resumed = 0, 0
 	r.Time, r.Point, r.Undo, r.HoldsCalls = max(m.Time.UnixMilli(), 1), point, undo, holdsCalls
+}
+
+// ReportSkippedOutput makes the open report of m outlast the timers whose output its replay skips.
+func ReportSkippedOutput(m, point *checkpoint.Manifest) {
+	m.Report.SkipsFor = max(m.Report.SkipsFor, m.Time.Sub(point.Time).Milliseconds())
 }
 
 // ReportMissingInput adds to the open report of m what its replay lacks.
@@ -44,7 +49,7 @@ func ReportMissingInput(m *checkpoint.Manifest, gap bool, missing int64) {
 
 // AcknowledgeReport closes the report of m. The caller must give its entries the report's expiry.
 func AcknowledgeReport(m *checkpoint.Manifest, now time.Time) {
-	m.Report.Acknowledged, m.Report.Expires = now.UnixMilli(), now.Add(reportLifetime).UnixMilli()+max(m.Report.HoldsFor, 0)
+	m.Report.Acknowledged, m.Report.Expires = now.UnixMilli(), now.Add(reportLifetime).UnixMilli()+max(m.Report.HoldsFor, m.Report.SkipsFor)
 }
 
 // rewindReport keeps Rereads while such a replay is unfinished. The positions that the restore replaces

@@ -230,6 +230,9 @@ func (s *Selection) Apply(ctx context.Context, e *rewrite.Edit) error {
 	}
 	facts.Replay(e.Manifest, s.Point, []checkpoint.FileRef{description, entries}, gap)
 	facts.OpenReport(e.Manifest, s.Point.Number, s.Latest.Number, s.HoldsCalls)
+	if s.Quiet {
+		facts.ReportSkippedOutput(e.Manifest, s.Point)
+	}
 	missing := counts.Erased
 	for _, n := range counts.Omitted {
 		missing += n
