@@ -1,5 +1,5 @@
 # `make image` builds an equivalent image without a daemon.
-ARG BUILDER=golang:1.26
+ARG BUILDER=golang:1.27
 FROM --platform=$BUILDPLATFORM $BUILDER AS build
 WORKDIR /src
 COPY go.mod go.sum ./

@@ -14,7 +14,8 @@ import (
 //go:embed abi/*.go abi/*.s go/*.go go/internal go/weirhttp/*.go go/weirtest/*.go window/*.go workflow/*.go zoneinfo/zoneinfo.*
 var source embed.FS
 
-// GoMod is the go.mod of a local copy of the SDK.
+// GoMod is the go.mod of a local copy of the SDK. It names the Go version of the oldest projects,
+// because the go command refuses a dependency that names a later version than the project does.
 const GoMod = "module github.com/weir-run/weir\n\ngo 1.26.0\n"
 
 // Source is the SDK's source: abi, go and go/weirtest. A local copy of the module has it in a folder sdk, below a go.mod

@@ -1,7 +1,8 @@
 #!/bin/sh
 # Runs the tests that depend on the Go release, with each toolchain in the arguments. The default is
 # every tested release but the installed one, which make test SLOW=1 covers.
-# For a new release, it tests a copy of the checkout in which that release counts as tested.
+# It tests a copy of the checkout. There, a new release counts as tested, and go.mod accepts an
+# earlier one, with which existing projects still build their functions.
 set -eu
 list=internal/guest/gorelease/tested.txt
 guests='./internal/guest/stdpatch ./internal/guest/stdhost ./internal/guest/values ./cmd/weir/internal/project ./functions/wasm/... ./sdk ./sdk/abi ./sdk/go/... ./internal/testenv/workflowtrace'
@@ -10,12 +11,16 @@ server='./router/httpio ./router/format ./tools/internal/repo'
 minor() { expr "$1" : 'go1\.\([0-9]*\)'; }
 
 run() (
-  if ! grep -qF "go1.$(minor "$1")." $list; then
+  copy=$(mktemp -d) || exit
+  trap 'rm -rf "$copy"' EXIT
+  git ls-files -co --exclude-standard | tar -cf - -T - | tar -xf - -C "$copy" && cd "$copy" && git init -q || exit
+  if [ "$(minor "$1")" -lt "$(minor "go$(go list -m -f '{{.GoVersion}}')")" ]; then
+    go mod edit -go="1.$(minor "$1").0" || exit
+    server=
+  elif ! grep -qF "go1.$(minor "$1")." $list; then
     previous=$(tail -n 1 $list)
-    PREVIOUS_GOROOT=$(GOTOOLCHAIN=$previous go env GOROOT) && copy=$(mktemp -d) || exit
+    PREVIOUS_GOROOT=$(GOTOOLCHAIN=$previous go env GOROOT) || exit
     export PREVIOUS_GOROOT
-    trap 'rm -rf "$copy"' EXIT
-    git ls-files -co --exclude-standard | tar -cf - -T - | tar -xf - -C "$copy" && cd "$copy" && git init -q || exit
     echo "$1" >>$list
     untested=go1.$(($(minor "$previous") + 1))
     for file in $(grep -rl "^//go:build.*$untested" sdk); do

@@ -1,6 +1,6 @@
 module github.com/weir-run/weir/bench/peers/temporal
 
-go 1.26.0
+go 1.27.0
 
 require go.temporal.io/sdk v1.53.0
 

@@ -82,7 +82,7 @@ func runGoBuild(ctx context.Context, builder *stdpatch.Builder, file string, zon
 		args = append(args, "-tags="+goTags(ctx, builder)+"timetzdata")
 	}
 	return runCompiler(ctx, builder.Build(ctx, append(args, ".")...),
-		"install Go 1.26 or later from https://go.dev/dl, or deploy a prebuilt .wasm file")
+		"install Go 1.27 or later from https://go.dev/dl, or deploy a prebuilt .wasm file")
 }
 
 // goTags returns the build tags from GOFLAGS, which -tags would override, each followed by a comma.

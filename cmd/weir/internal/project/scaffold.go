@@ -21,8 +21,8 @@ var scaffold embed.FS
 // sdkFolder holds the SDK's source inside of a scaffold.
 const sdkFolder = "weir-sdk"
 
-// guestGo is the language version of a scaffold, that of the SDK in it.
-const guestGo = "1.26.0"
+// guestGo is the language version of a new project.
+const guestGo = "1.27.0"
 
 // projectName is a name that fits a folder, a Go module and a function type alike.
 var projectName = regexp.MustCompile(`^[a-z][a-z0-9-]{0,62}$`)

@@ -1,6 +1,6 @@
 module example/app
 
-go 1.26.0
+go 1.27.0
 
 require (
 	github.com/sashabaranov/go-openai v1.44.0
