@@ -1,6 +1,6 @@
 #!/bin/sh
 # Compares the Avro and Protobuf codecs with Python's fastavro and protobuf, and lints the Python
-# code. Needs Python 3.11. SEED selects other random schemas and values.
+# code. Needs Python 3.15. SEED selects other random schemas and values.
 set -eu
 cd "$(dirname "$0")/../router/internal/registry"
 venv=${XDG_CACHE_HOME:-$HOME/.cache}/weir-formats

@@ -1,6 +1,6 @@
 #!/bin/sh
 # Builds the Python SDK's wheel from a new project's copy, installs it outside the checkout, lints it,
-# and tests it, also against bin/weir. Needs Python 3.11. Arguments go to pytest; "bench" runs the benchmark.
+# and tests it, also against bin/weir. Needs Python 3.15. Arguments go to pytest; "bench" runs the benchmark.
 set -eu
 cd "$(dirname "$0")/.."
 export WEIR_BIN="${WEIR_BIN:-$PWD/bin/weir}" PYTHONDONTWRITEBYTECODE=1
@@ -24,7 +24,7 @@ $pip install --no-warn-conflicts -r "$sdk/tests/requirements.txt" "${wheel}[serv
 
 rm -r "$work/counter/weir-sdk-python"
 for source in "$sdk" "$work/counter" examples/risk; do
-  "$bin/ruff" check --quiet --no-cache --extend-select B,UP "$source"
+  (cd "$source" && "$bin/ruff" check --quiet --no-cache --extend-select B,UP)
   "$bin/ruff" format --quiet --no-cache --diff "$source"
 done
 mypy="$bin/mypy --cache-dir $cache/mypy --config-file $sdk/pyproject.toml"

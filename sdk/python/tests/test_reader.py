@@ -124,7 +124,7 @@ def test_numbers_that_are_one_float_stay_apart() -> None:
 @pytest.mark.parametrize("members", [*permutations([Decimal, float, str, int], 3)])
 def test_a_union_chooses_as_pydantic_does(members: Any) -> None:
     kind, text = GenericAlias(list, reduce(or_, members)), '[1.5, "1.5", 2]'
-    want: Any = TypeAdapter(kind).validate_json(text, strict=True)
+    want: Any = TypeAdapter(kind).validate_json(text, strict=True)  # type: ignore[arg-type]
     assert repr(read(kind, text)) == repr(want)
 
 

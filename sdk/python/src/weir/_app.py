@@ -10,7 +10,7 @@ import sys
 from collections.abc import Awaitable, Callable, Mapping, MutableMapping
 from concurrent.futures import ThreadPoolExecutor
 from time import monotonic
-from typing import Any, TypeVar
+from typing import Any
 
 from weir import _batch, _logs, _wire
 from weir._batch import Batch
@@ -19,7 +19,6 @@ from weir._errors import TerminalError, terminal_of
 from weir._handler import Access, Handler
 from weir._types import Types
 
-F = TypeVar("F", bound=Callable[..., Any])
 _Receive = Callable[[], Awaitable[Mapping[str, Any]]]
 _Send = Callable[[MutableMapping[str, Any]], Awaitable[None]]
 
@@ -51,22 +50,24 @@ class App:
         self._running: dict[tuple[str, str], Batch] = {}  # by function and key
         self._pool = ThreadPoolExecutor(threads, thread_name_prefix="weir")
 
-    def handle(self, target: str) -> Callable[[F], F]:
+    def handle[F: Callable[..., Any]](self, target: str) -> Callable[[F], F]:
         """Registers "namespace/name" or "namespace/name#handler".
 
         The annotations of the input and the result select their codecs.
         """
         return self._register(target, "write")
 
-    def handle_read(self, target: str) -> Callable[[F], F]:
+    def handle_read[F: Callable[..., Any]](self, target: str) -> Callable[[F], F]:
         """Registers a named handler for GET, which cannot change state or send."""
         return self._register(target, "read")
 
-    def handle_internal(self, target: str) -> Callable[[F], F]:
+    def handle_internal[F: Callable[..., Any]](self, target: str) -> Callable[[F], F]:
         """Registers a named handler that HTTP clients cannot call."""
         return self._register(target, "internal")
 
-    def _register(self, target: str, access: Access) -> Callable[[F], F]:
+    def _register[F: Callable[..., Any]](
+        self, target: str, access: Access
+    ) -> Callable[[F], F]:
         match = _TARGET.fullmatch(target) if isinstance(target, str) else None
         if not match or (access != "write" and not match[2]):
             form = "namespace/name" + (
@@ -143,7 +144,7 @@ class App:
             if request is None:
                 return 501, _WRONG_PROTOCOL  # Weir keeps the messages, and retries
             batch = Batch(request)
-        except (ValueError, LookupError, TypeError, AttributeError):
+        except ValueError, LookupError, TypeError, AttributeError:
             return 400, b"the body is not a request from Weir"
         if batch.types:
             if batch.types != self._types.hash:

@@ -54,7 +54,7 @@ def wrap(type_name: bytes, value: Any) -> bytes:
     tag, layout = _NUMBERS[type_name]
     try:
         data = layout.pack(tag, value)
-    except (struct.error, OverflowError):
+    except struct.error, OverflowError:
         bits = 8 * (layout.size - 1)
         raise ValueError(f"the number does not fit in {bits} bits") from None
     return data if value or any(data[1:]) else b""

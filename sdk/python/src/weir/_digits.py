@@ -19,7 +19,7 @@ _TOKEN = re.compile(
 _Validate = Callable[[bytes], Any]
 # Returns the text of a float, or None if it is not from the document.
 _Lookup = Callable[[float], bytes | None]
-_document: ContextVar["_Document"] = ContextVar("document")
+_document: ContextVar[_Document] = ContextVar("document")
 
 # What pydantic calls such a Decimal in an error about a union.
 LABEL = "function-before[decimal(), json[decimal]]"

@@ -3,7 +3,7 @@
 from collections.abc import Collection, Iterator
 from datetime import timedelta
 from enum import EnumType
-from typing import TYPE_CHECKING, Any, Generic, TypedDict, TypeVar, Unpack, overload
+from typing import TYPE_CHECKING, Any, TypedDict, Unpack, overload
 
 from pydantic_core import from_json, to_json
 
@@ -12,7 +12,6 @@ from weir import _codec, _exact
 if TYPE_CHECKING:
     from weir._context import Context
 
-T = TypeVar("T")
 _Aliases = Collection[tuple[str, str]]  # see _schema.Aliases
 MILLISECOND = timedelta(milliseconds=1)
 _MAX_NAME_BYTES = 1024
@@ -25,7 +24,7 @@ _TYPE_NAMES = {
 }
 
 # By name, and then by function type, which is None for all functions.
-_declared: dict[bytes, dict[str | None, "State"]] = {}
+_declared: dict[bytes, dict[str | None, State]] = {}
 
 
 class Options(TypedDict, total=False):
@@ -183,34 +182,34 @@ def declared_for(function: str | None) -> list[State]:
     return [s[function] for _, s in sorted(_declared.items()) if function in s]
 
 
-class Value(Generic[T]):
+class Value[T]:
     """One value for each key of each function. Create it with `value`."""
 
     def __init__(self, state: State) -> None:
         self._state = state
 
-    def get(self, ctx: "Context") -> T:
+    def get(self, ctx: Context) -> T:
         """Returns the value or the default. Changes to the result are stored too."""
         value: T = ctx._get(self._state)
         return value
 
-    def set(self, ctx: "Context", value: T) -> None:
+    def set(self, ctx: Context, value: T) -> None:
         ctx._set(self._state, value)
 
-    def has(self, ctx: "Context") -> bool:
+    def has(self, ctx: Context) -> bool:
         """Reports whether a value was stored, set or mutated."""
         return ctx._has(self._state)
 
-    def clear(self, ctx: "Context") -> None:
+    def clear(self, ctx: Context) -> None:
         ctx._clear(self._state)
 
 
 @overload
-def value(
+def value[T](
     name: str, annotation: type[T], *, default: T, **options: Unpack[Options]
 ) -> Value[T]: ...
 @overload
-def value(
+def value[T](
     name: str, annotation: type[T], **options: Unpack[Options]
 ) -> Value[T | None]: ...
 @overload

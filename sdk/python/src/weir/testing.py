@@ -14,7 +14,7 @@ from collections.abc import Callable, Collection, Mapping
 from concurrent.futures import ThreadPoolExecutor
 from dataclasses import dataclass
 from datetime import UTC, datetime, timedelta
-from typing import Any, TypeVar
+from typing import Any
 
 from weir import _batch, _codec, _wire
 from weir._app import App
@@ -25,7 +25,6 @@ from weir._wire import field, fields, integer
 
 __all__ = ["Harness", "Message", "Record", "Reply"]
 
-T = TypeVar("T")
 _NOT_AWAITED = "coroutine .* was never awaited"
 _MAX_MESSAGES = 100_000  # in one step, so that a cycle fails instead of hanging
 _MAX_KEY_BYTES, _MAX_HTTP_KEY_BYTES = 32256, 4096
@@ -119,7 +118,7 @@ class Harness:
         self._queue: deque[Message] = deque()
         self._timers: dict[object, tuple[datetime, Message]] = {}
 
-    def load(self, path: str | os.PathLike[str] = "module.yaml") -> "Harness":
+    def load(self, path: str | os.PathLike[str] = "module.yaml") -> Harness:
         """Takes the config and the egresses of a job, and returns the harness.
 
         The command weir reads the file, so it must be on the PATH or in WEIR_BIN.
@@ -188,10 +187,10 @@ class Harness:
         self._check_egress(egress)
         return list(self._records.get(egress, []))
 
-    def read(self, state: Value[T], function: str, key: str) -> T:
+    def read[T](self, state: Value[T], function: str, key: str) -> T:
         return state.get(Context(self._batch(Address(function, key)), {}, True))
 
-    def write(self, state: Value[T], function: str, key: str, value: T) -> None:
+    def write[T](self, state: Value[T], function: str, key: str, value: T) -> None:
         address = Address(function, key)
         batch = self._batch(address, field(3, b""))
         ctx = Context(batch, {}, False)
