@@ -33,17 +33,10 @@ install_tools() {
   DEBIAN_FRONTEND=noninteractive "${root[@]}" apt-get install -q -y --no-install-recommends "${missing[@]}"
 }
 
-# Uses the installed Rust if it has the WASM target, and otherwise installs one.
+# Adds the WASM target to the installed Rust, if it is missing, and runs a command.
 with_rust() {
-  local target=wasm32-unknown-unknown prefix=${XDG_CACHE_HOME:-$HOME/.cache}/weir-rust
-  if [ ! -d "$(rustc --print target-libdir --target $target 2>/dev/null)" ]; then
-    if command -v micromamba >/dev/null; then
-      [ -x "$prefix/bin/cargo" ] || micromamba create -q -y -p "$prefix" -c conda-forge rust=1.96.0 rust-std-$target
-      export PATH=$prefix/bin:$PATH
-    else
-      rustup target add $target
-    fi
-  fi
+  local target=wasm32-unknown-unknown
+  [ -d "$(rustc --print target-libdir --target $target 2>/dev/null)" ] || rustup target add $target
   "$@"
 }
 
