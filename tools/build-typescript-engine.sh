@@ -29,7 +29,7 @@ cd engine
 
 # Linking is a separate step without -O, because clang would otherwise run wasm-opt if it is installed.
 for source in engine.c harness.c "$quickjs"/{dtoa,libregexp,libunicode}.c; do
-	clang-19 --target=wasm32-wasi -O2 -fno-strict-aliasing -mbulk-memory -mnontrapping-fptoint \
+	clang-19 --target=wasm32-wasi -std=gnu23 -O2 -fno-strict-aliasing -mbulk-memory -mnontrapping-fptoint \
 		-DNDEBUG -D_GNU_SOURCE -DSTACK_BYTES=$stack -ffile-prefix-map="$work"=. -I"$quickjs" \
 		-c "$source" -o "$work/$(basename "$source" .c).o"
 done

@@ -33,7 +33,7 @@ class PacedTransformStream<I, O> extends TransformStream<I, O> {
     const [start, flush, cancel, own] = ["start", "flush", "cancel", "transform"].map((name) => methods[name]?.bind(transformer));
     const pass = own ?? ((chunk: unknown, controller: TransformStreamDefaultController) => controller.enqueue(chunk));
     const transform = (chunk: I, controller: TransformStreamDefaultController) => pace()?.then(() => pass(chunk, controller)) ?? pass(chunk, controller);
-    super({ start, flush, cancel, transform } as Transformer<I, O>, writable, readable);
+    super({ start, flush, cancel, transform }, writable, readable);
   }
 }
 

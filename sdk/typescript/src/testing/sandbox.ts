@@ -64,7 +64,7 @@ const replacements = {
   TextDecoder: Utf8Decoder,
   structuredClone: keepingDecimals(structuredClone),
   crypto: {
-    getRandomValues: (array: Uint8Array) => node.crypto.getRandomValues(array),
+    getRandomValues: (array: Uint8Array<ArrayBuffer>) => node.crypto.getRandomValues(array),
     randomUUID: () => node.crypto.randomUUID(),
     subtle,
   },

@@ -44,7 +44,7 @@ function extract(body: unknown, headers: Headers): [content: Content, type?: str
   if (body instanceof ReadableStream) return [body as ReadableStream<Uint8Array>];
   if (body instanceof ArrayBuffer || ArrayBuffer.isView(body)) return [bytesOf(body).slice()];
   if (isForm(body)) return [body.toString(), "application/x-www-form-urlencoded;charset=UTF-8"];
-  if (body instanceof Blob) return [body.stream() as ReadableStream<Uint8Array>, body.type];
+  if (body instanceof Blob) return [body.stream(), body.type];
   if (classOf(body) === "FormData") return [streamOf(multipart([...(body as FormData)], headers)), `multipart/form-data; boundary=${usualBoundary}`];
   return [`${body as string}`, "text/plain;charset=UTF-8"];
 }
