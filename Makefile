@@ -139,11 +139,11 @@ ci-status: ## list those shards
 .PHONY: test-rust test-typescript test-api-clients test-client
 test-rust: build ## tests and clippy of the Rust SDK; needs Rust with the wasm32-unknown-unknown target
 	sh tools/test-rust.sh
-test-typescript: build ## tests, ESLint and tsc of the TypeScript SDK; needs Node.js 20.19 or later
+test-typescript: build ## tests, ESLint and tsc of the TypeScript SDK; needs Node.js 26 or later
 	bash tools/test-typescript.sh
 test-api-clients: build ## the npm packages openai, ai and stripe in workflows, against mocks; needs Node.js, unshare and ip
 	sh tools/test-api-clients.sh
-test-client: build ## ESLint, tsc and tests of the TypeScript client against a real server; needs Node.js 20.19 or later and Chromium
+test-client: build ## ESLint, tsc and tests of the TypeScript client against a real server; needs Node.js 26 or later and Chromium
 	sh tools/test-client.sh
 
 .PHONY: test-go-client
@@ -151,7 +151,7 @@ test-go-client: build ## an unchanged Go API client in workflows, with a long an
 	sh tools/test-go-client.sh
 
 .PHONY: test-python
-test-python: build ## the Python SDK: its wheel, linters and tests, also against a server under kill -9; needs Python 3.11
+test-python: build ## the Python SDK: its wheel, linters and tests, also against a server under kill -9; needs Python 3.15
 	sh tools/test-python.sh
 
 .PHONY: test-python-mixed
@@ -185,7 +185,7 @@ test-console: build ## check that the console's assets are current, lint it, and
 	sh tools/console.sh test
 
 .PHONY: test-formats
-test-formats: ## random Avro and Protobuf values against fastavro and protobuf; SEED=n for others; needs Python 3.11
+test-formats: ## random Avro and Protobuf values against fastavro and protobuf; SEED=n for others; needs Python 3.15
 	SEED=$(SEED) sh tools/test-formats.sh
 
 .PHONY: test-postgres
@@ -284,7 +284,7 @@ metrics: ## write docs/reference/metrics.md from the declarations in the code; `
 	go test -count=1 ./cmd/weir -run TestTheMetricsPageIsTrue -rewrite
 
 .PHONY: console
-console: build ## regenerate the web console's API types and rebuild its embedded assets; needs Node.js 20.19 or later
+console: build ## regenerate the web console's API types and rebuild its embedded assets; needs Node.js 26 or later
 	sh tools/console.sh build
 	$(MAKE) build
 
@@ -293,8 +293,8 @@ typescript-engine: ## rebuild the embedded QuickJS engine; the script lists what
 	bash tools/build-typescript-engine.sh
 
 .PHONY: guests
-guests: ## rebuild the C guest; needs clang and lld
-	cd tools/internal/bench/guest/c && clang --target=wasm32 -O2 -mbulk-memory -nostdlib -Wl,--no-entry -Wl,--strip-all \
+guests: ## rebuild the C guest; needs clang-19 and lld-19
+	cd tools/internal/bench/guest/c && clang-19 --target=wasm32 -std=c23 -O2 -mbulk-memory -nostdlib -Wl,--no-entry -Wl,--strip-all \
 		-Wl,-z,stack-size=8192 -o count.wasm count.c && chmod 644 count.wasm
 
 .PHONY: corpus

@@ -4,7 +4,7 @@
 #
 #   archive  make release             needs Linux with user namespaces
 #   go       go install from git      needs Linux with user namespaces
-#   npm      npm pack                 needs bin/weir and Node.js 20.19 or later
+#   npm      npm pack                 needs bin/weir and Node.js 26 or later
 #   cargo    cargo package            needs bin/weir and Rust with wasm32-unknown-unknown
 #   arm64    the linux/arm64 archive  needs bin/weir, Linux 6.7 with user namespaces, and qemu-user
 set -euo pipefail

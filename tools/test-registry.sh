@@ -1,6 +1,6 @@
 #!/bin/sh
 # Tests the Avro and Protobuf formats of bin/weir against Apicurio Registry.
-# Needs JDK 17 and Maven. Arguments go to go test.
+# Needs JDK 25 and Maven. Arguments go to go test.
 set -eu
 cd "$(dirname "$0")/.."
 version=2.3.1.Final

@@ -1,6 +1,6 @@
 #!/bin/sh
 # Tests bin/weir with StateFun's Python, JavaScript and Java SDKs, and examples/risk.
-# Needs Python 3, Node.js, JDK 17 and Maven. Arguments go to go test.
+# Needs Python 3, Node.js, JDK 25 and Maven. Arguments go to go test.
 set -eu
 cd "$(dirname "$0")/.."
 version=3.3.0

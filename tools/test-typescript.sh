@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# Runs the TypeScript checks that need Node.js 20.19 or later: tsc, ESLint, the SDK's and the
+# Runs the TypeScript checks that need Node.js 26 or later: tsc, ESLint, the SDK's and the
 # scaffold's unit tests, and npm packages in the engine. `make test` covers the rest.
 set -euo pipefail
 root=$(cd "$(dirname "$0")/.." && pwd)

@@ -2,7 +2,7 @@
 //
 // It hides how a broker is started without Kafka's distribution: jars come from Maven into a cache, one KRaft node is
 // formatted and started from them. Its invariant: the process belongs to its Broker, is signalled by its own id only, and
-// is gone when Stop or Kill returns, or when this process ends. It needs a JDK 17 and Maven. It is not part of the
+// is gone when Stop or Kill returns, or when this process ends. It needs a JDK 25 and Maven. It is not part of the
 // platform and knows no Kafka client.
 package kafkabroker
 
