@@ -56,7 +56,7 @@ pub enum CalendarUnit {
 
 fn millis(duration: Duration) -> i64 {
     assert!(
-        duration.subsec_nanos() % 1_000_000 == 0,
+        duration.subsec_nanos().is_multiple_of(1_000_000),
         "the window duration {duration:?} is not a whole number of milliseconds"
     );
     duration.as_millis().try_into().unwrap_or(i64::MAX)

@@ -86,7 +86,7 @@ pub fn reserve<const N: usize>(out: &mut Vec<u8>) -> usize {
 /// Fills a reserved header with 32-bit words.
 #[inline(always)]
 pub fn fill<const N: usize>(out: &mut [u8], at: usize, words: [usize; N]) {
-    for (to, word) in out[at..][..4 * N].chunks_exact_mut(4).zip(words) {
+    for (to, word) in out[at..][..4 * N].as_chunks_mut::<4>().0.iter_mut().zip(words) {
         to.copy_from_slice(&(word as u32).to_le_bytes());
     }
 }

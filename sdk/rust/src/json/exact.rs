@@ -73,7 +73,7 @@ fn check(text: &[u8], find: &dyn Fn() -> Option<String>) -> Result<()> {
         return find().map_or(Ok(()), |change| Err(Error::custom(change)));
     }
     let n = CHECKS.replace(CHECKS.get() + 1);
-    let sampled = (n < 256 || n % 61 == 0) && text.len() <= MAX_SAMPLED_BYTES;
+    let sampled = (n < 256 || n.is_multiple_of(61)) && text.len() <= MAX_SAMPLED_BYTES;
     if let Some(change) = sampled.then(find).flatten() {
         CHANGES.set(CHANGES.get() + 1);
         if CHANGES.get() < 16 || CHANGES.get().is_power_of_two() {
