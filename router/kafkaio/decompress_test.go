@@ -10,6 +10,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/weir-run/weir/internal/testenv/capped"
+	"github.com/weir-run/weir/router/kafkaio/internal/kconn"
 	"github.com/weir-run/weir/router/kafkaio/internal/recordbatch"
 )
 
@@ -20,7 +21,7 @@ func TestLibraryConsumerDecompressesAFetchInParts(t *testing.T) {
 	const partitions, records = 2, 100
 	cluster := kfake.MustCluster(kfake.NumBrokers(1), kfake.SeedTopics(partitions, "t"))
 	defer cluster.Close()
-	client, err := kgo.NewClient(append(recordbatch.ConsumerLimits(), kgo.SeedBrokers(cluster.ListenAddrs()...),
+	client, err := kgo.NewClient(append(recordbatch.ConsumerLimits(), kgo.SeedBrokers(cluster.ListenAddrs()...), kgo.RetryBackoffFn(kconn.Backoff),
 		kgo.ProducerBatchCompression(kgo.ZstdCompression()), kgo.ProducerBatchMaxBytes(9<<20), kgo.RecordPartitioner(kgo.ManualPartitioner()))...)
 	if err != nil {
 		t.Fatal(err)
@@ -35,7 +36,7 @@ func TestLibraryConsumerDecompressesAFetchInParts(t *testing.T) {
 	client.AddConsumeTopics("t")
 	for next := [partitions]int64{}; next[0]+next[1] < records; {
 		fetches := client.PollFetches(t.Context())
-		if err := fetches.Err(); err != nil {
+		if err := recordbatch.FetchError(fetches); err != nil {
 			t.Fatal(err)
 		}
 		for r := range fetches.RecordsAll() {

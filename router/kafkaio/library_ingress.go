@@ -160,7 +160,7 @@ func (c *libraryConsumer) judge(ctx context.Context, src *source, id [16]byte, p
 	case len(p.Records) > 0 && (p.LogStartOffset > src.at.offset || p.Records[0].Offset < src.at.offset):
 		// franz-go silently clamps an offset that is assigned before it knows the partition.
 		return c.in.truncated(ctx, src, fmt.Errorf("the fetch started at offset %d", p.Records[0].Offset))
-	case err == nil:
+	case err == nil, errors.Is(err, recordbatch.ErrFetchFull):
 		return nil
 	case kerr.IsRetriable(err), errors.Is(err, kerr.InconsistentTopicID), kgo.IsRetryableBrokerErr(err), errors.As(err, &ended), errors.As(err, &network):
 		token(c.in.look) // discovery compares topic IDs, and tells a starting broker from a deleted topic

@@ -14,6 +14,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kfake"
+	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/weir-run/weir/router"
@@ -389,6 +390,39 @@ func TestNoPositionIsMovedIntoTheLogByTheClientLibrary(t *testing.T) {
 			if f := in.Poll(1); f != nil {
 				t.Fatalf("reads on at offset %d", f.Records[0].Offset)
 			}
+		}
+	}
+}
+
+// The records fit in one response, but their decompressed size exceeds the limit of a fetch.
+func TestAFullFetchLosesNoRecordByTheClientLibrary(t *testing.T) {
+	const count, size = 200, 512 << 10
+	_, k := fake(t)
+	k.Create(t, "in", 1)
+	producer, err := kgo.NewClient(kgo.SeedBrokers(k.address), kgo.ProducerBatchCompression(kgo.ZstdCompression()))
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer producer.Close()
+	for range count {
+		if err := producer.ProduceSync(t.Context(), &kgo.Record{Topic: "in", Value: make([]byte, size)}).FirstErr(); err != nil {
+			t.Fatal(err)
+		}
+	}
+	in := open(t, k, "in", position(t, k, "in", 0))
+	_, done := run(t, in)
+	for next := int64(0); next < count; {
+		if f := in.Poll(1); f != nil {
+			if got := f.Records[0].Offset; got != next {
+				t.Fatalf("offset %d, want %d", got, next)
+			}
+			next++
+			continue
+		}
+		select {
+		case <-in.Ready():
+		case err := <-done:
+			t.Fatalf("ended at offset %d: %v", next, err)
 		}
 	}
 }

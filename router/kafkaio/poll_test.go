@@ -341,13 +341,13 @@ func FuzzFetchedBatches(f *testing.F) {
 		if err != nil && hidden {
 			return // it also parses hidden batches
 		}
-		for i := range got { // the library counts in ns, which end in the year 2262
-			got[i].Time = time.Unix(0, got[i].Time*1e6).UnixMilli()
+		if err != nil { // it also refuses unused bytes and overlapping batches, so compare what precedes them
+			got = got[:min(len(got), len(want))]
 		}
-		if err = errors.Join(err, same(got, want)); err != nil {
+		if err := same(got, want); err != nil {
 			t.Fatal(err)
 		}
-		if next.Offset != end && !hidden {
+		if next.Offset != end && !hidden && err == nil {
 			t.Fatalf("goes on at %d, want %d", next.Offset, end)
 		}
 	})

@@ -120,7 +120,7 @@ func (c *Client) read(ctx context.Context, what *Consumption, from map[int32]kgo
 		if ctx.Err() != nil {
 			return ctx.Err()
 		}
-		switch err := fetches.Err(); {
+		switch err := recordbatch.FetchError(fetches); {
 		case errors.Is(err, context.DeadlineExceeded):
 			if err := RemoveExhausted(ctx, c.cl, what, at, until); err != nil {
 				return named(err)

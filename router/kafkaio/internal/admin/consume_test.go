@@ -167,3 +167,27 @@ func TestATopicWithoutAnIDIsRead(t *testing.T) {
 		}
 	})
 }
+
+func TestAConsumerContinuesAfterAFullFetch(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		const count = 100
+		_, c := virtualClient(t, 1)
+		opts := append(c.opts[:len(c.opts):len(c.opts)], kgo.ProducerBatchCompression(kgo.ZstdCompression()))
+		producer, err := kgo.NewClient(opts...)
+		if err != nil {
+			t.Fatal(err)
+		}
+		defer producer.Close()
+		value := make([]byte, recordbatch.FetchBytes/80)
+		for range count {
+			if err := producer.ProduceSync(t.Context(), &kgo.Record{Topic: "clicks", Key: []byte("k"), Value: value}).FirstErr(); err != nil {
+				t.Fatal(err)
+			}
+		}
+		n := 0
+		err = c.Consume(t.Context(), Consumption{Topic: "clicks", Partition: -1, Offset: FromStart}, func(*ConsumedRecord) error { n++; return nil })
+		if err != nil || n != count+1 {
+			t.Errorf("%d records, want %d: %v", n, count+1, err)
+		}
+	})
+}

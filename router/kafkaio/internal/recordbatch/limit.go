@@ -9,7 +9,6 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
@@ -42,8 +41,12 @@ func ConsumerLimits() []kgo.Opt {
 	return []kgo.Opt{kgo.WithDecompressor(limit), kgo.WithHooks(limit)}
 }
 
+// ErrFetchFull is the error of a partition whose other batches come in a later fetch. Its records
+// are valid. It must not be a retriable Kafka error, because franz-go would then skip those records.
+var ErrFetchFull = errors.New("the fetch is full")
+
 // FetchLimit stops decompressing after FetchBytes, until the next response arrives. The library
-// keeps the records that it has, and fetches the others again.
+// returns the records that it has with ErrFetchFull, and fetches the others again.
 type FetchLimit struct{ used atomic.Int64 }
 
 // OnBrokerRead implements kgo.HookBrokerRead.
@@ -56,7 +59,7 @@ func (l *FetchLimit) OnBrokerRead(_ kgo.BrokerMetadata, key int16, _ int, _, _ t
 // Decompress implements kgo.Decompressor.
 func (l *FetchLimit) Decompress(packed []byte, codec kgo.CompressionCodecType) ([]byte, error) {
 	if l.used.Load() >= FetchBytes {
-		return nil, kerr.ThrottlingQuotaExceeded // any retriable error will do
+		return nil, ErrFetchFull
 	}
 	plain, err := Decompressor().Decompress(packed, codec)
 	parsed := parsedBytes(plain)
@@ -64,6 +67,16 @@ func (l *FetchLimit) Decompress(packed []byte, codec kgo.CompressionCodecType) (
 		return nil, fmt.Errorf("%w: the batch has too many records or headers", kgo.ErrMaxDecompress)
 	}
 	return plain, err
+}
+
+// FetchError returns the first error of a poll, other than ErrFetchFull.
+func FetchError(fetches kgo.Fetches) error {
+	for _, e := range fetches.Errors() {
+		if !errors.Is(e.Err, ErrFetchFull) {
+			return e.Err
+		}
+	}
+	return nil
 }
 
 // parsedBytes estimates the memory of the records in a batch, up to the first damaged one.
