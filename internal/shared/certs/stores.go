@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"cmp"
 	"crypto"
+	"crypto/sha1"
 	"crypto/tls"
 	"crypto/x509"
 	"errors"
@@ -68,17 +69,25 @@ func pkcs12Error(err error) error {
 	return err
 }
 
+// A JKS file ends with the SHA-1 digest of its password, jksSalt and all bytes before the digest.
+const jksSalt = "Mighty Aphrodite"
+
 // loadJKS skips the integrity check if there is no password, as Java does.
 func loadJKS(data []byte, password string) (keystore.KeyStore, error) {
 	store := keystore.New(keystore.WithOrderedAliases(), keystore.WithCaseExactAliases())
-	switch err := store.Load(bytes.NewReader(data), latin1(password)); {
+	unread := bytes.NewReader(data)
+	switch err := store.Load(unread, latin1(password)); {
 	case err == nil:
+		return store, nil
 	case err.Error() != "got invalid digest": // the library has no error value for this
 		return store, fmt.Errorf("invalid JKS file: %w", err)
 	case password != "":
 		return store, errPassword
 	}
-	return store, nil
+	// The library cannot skip the check, so it gets the digest that an empty password would have.
+	entries := data[:len(data)-unread.Len()-sha1.Size]
+	digest := sha1.Sum(slices.Concat([]byte(jksSalt), entries))
+	return store, store.Load(bytes.NewReader(slices.Concat(entries, digest[:])), nil)
 }
 
 // latin1 encodes a password for the JKS library, which takes each byte as one Java char.
