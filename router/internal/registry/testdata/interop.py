@@ -126,7 +126,8 @@ def avro_leaf(name: str) -> Avro:
 
     size, symbols = rng.randrange(20), ["A", "B", "PAID"]
     enum = {"type": "enum", "name": name, "symbols": symbols}
-    fixed = {"type": "fixed", "name": name, "size": size}
+    length = max(size, 1)  # fastavro refuses 0
+    fixed = {"type": "fixed", "name": name, "size": length}
     wide = {"size": 16, "logicalType": "decimal", "precision": 38, "scale": size}
     leaves = [
         Avro("null", "null", lambda: None),
@@ -138,7 +139,7 @@ def avro_leaf(name: str) -> Avro:
         Avro("string", "string", text),
         Avro("bytes", "bytes", lambda: rng.randbytes(size)),
         Avro(name, enum, lambda: rng.choice(symbols)),
-        Avro(name, fixed, lambda: rng.randbytes(size)),
+        Avro(name, fixed, lambda: rng.randbytes(length)),
         Avro(name, fixed | wide, number),
         logical("bytes", "decimal", number, precision=38, scale=size),
         logical("int", "date", lambda: instant(1).date()),

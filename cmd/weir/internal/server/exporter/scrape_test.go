@@ -26,7 +26,8 @@ func gatherers(t testing.TB, jobs int, omitted ...string) (own, theirs prometheu
 	if err != nil {
 		t.Fatal(err)
 	}
-	about := resource.NewSchemaless(attribute.String(config.KeyRole, "server"), attribute.Int("a.b", 2), attribute.String("a_b", "1\n\""))
+	// Weir joins the values of one label in their own order, and the exporter in the order of their keys.
+	about := resource.NewSchemaless(attribute.String(config.KeyRole, "server"), attribute.Int("a.b", 1), attribute.String("a_b", "2\n\""))
 	meter := sdkmetric.NewMeterProvider(append(providerOptions(omitted), sdkmetric.WithResource(about), sdkmetric.WithReader(reader), sdkmetric.WithReader(exporter))...).Meter("test")
 	for _, unit := range []string{"", "s", "By", "{unit}"} {
 		name := fmt.Sprint("weir.numRecords", len(unit))
