@@ -15,7 +15,7 @@ run() (
   trap 'rm -rf "$copy"' EXIT
   git ls-files -co --exclude-standard | tar -cf - -T - | tar -xf - -C "$copy" && cd "$copy" && git init -q || exit
   if [ "$(minor "$1")" -lt "$(minor "go$(go list -m -f '{{.GoVersion}}')")" ]; then
-    go mod edit -go="1.$(minor "$1").0" || exit
+    go mod edit -go="${1#go}" || exit
     server=
   elif ! grep -qF "go1.$(minor "$1")." $list; then
     previous=$(tail -n 1 $list)
