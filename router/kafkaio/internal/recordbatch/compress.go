@@ -51,7 +51,7 @@ func (p *Arena) Decompress(d kgo.Decompressor, packed []byte, codec kgo.Compress
 	if err != nil {
 		return nil, fmt.Errorf("decompress: %w", err)
 	}
-	if cap(out) == 0 {
+	if len(out) == 0 {
 		return out, nil
 	}
 	p.ratio = len(out)/len(packed) + 1
