@@ -71,6 +71,9 @@ type Release struct {
 const (
 	// callTimeout ends a call of the controller. The slowest is a stop, which waits for a checkpoint and its output.
 	callTimeout = 2 * time.Minute
+	// prepareTimeout replaces callTimeout where a module may have to be compiled, as after a pull or a
+	// change of leader. It exceeds the compiler's own limit, because a canceled compilation starts over.
+	prepareTimeout = 15 * time.Minute
 	// maxJobBytes bounds the body of a deployment: a thousand times a usual module.yaml.
 	maxJobBytes = 1 << 20
 	// bodyTimeout bounds the reading of a small body; it frees the connections of clients that stall.

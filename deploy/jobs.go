@@ -129,7 +129,7 @@ func (a jobRoutes) register(api huma.API) {
 
 // deployDocument deploys a whole job.
 func (a jobRoutes) deployDocument(request context.Context, in *deployInput) (none jobmanager.DeployedView, _ error) {
-	ctx, cancel := context.WithTimeout(request, callTimeout)
+	ctx, cancel := context.WithTimeout(request, prepareTimeout)
 	defer cancel()
 	if err := callerOf(ctx).deploysAs(in.Owner, in.Revision, in.Stops); err != nil {
 		return none, err
@@ -160,7 +160,7 @@ func (a jobRoutes) deployDocument(request context.Context, in *deployInput) (non
 	})
 }
 
-// admit checks that the caller may deploy a job, and completes it.
+// admit checks that the caller may deploy a job, and completes it. It may need prepareTimeout.
 func (a *API) admit(ctx context.Context, name string, job *functions.Job, savepoint string) error {
 	if err := a.guard.authorizeDeployment(ctx, job, savepoint); err != nil {
 		return err

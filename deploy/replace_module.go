@@ -71,7 +71,7 @@ func (in *replaceInput) apply(m *functions.Module) {
 
 // replace deploys the current definition with another module, on condition that it is still current.
 func (a jobRoutes) replace(request context.Context, in *replaceInput, conditions conditional.Request, attempts int) (none jobmanager.DeployedView, _ error) {
-	ctx, cancel := context.WithTimeout(request, callTimeout)
+	ctx, cancel := context.WithTimeout(request, prepareTimeout)
 	defer cancel()
 	stored, etag, err := a.current(ctx, in.Job)
 	if err == nil {

@@ -3,6 +3,7 @@ package deploy
 import (
 	"context"
 	"net/http"
+	"time"
 
 	"github.com/danielgtaylor/huma/v2"
 	"github.com/danielgtaylor/huma/v2/adapters/humago"
@@ -54,13 +55,13 @@ func (a shadowRoutes) register(api huma.API) {
 		OperationID: "discard-shadow", Method: http.MethodDelete, Path: path, Tags: []string{"jobs"},
 		Summary: "Delete a job's shadow", DefaultStatus: http.StatusNoContent, Errors: []int{http.StatusNotFound},
 	}, func(ctx context.Context, in *JobPath) (*struct{}, error) {
-		_, err := withShadows(ctx, a, func(ctx context.Context, s shadower) (any, error) { return nil, s.DiscardShadow(ctx, in.Job) })
+		_, err := withShadows(ctx, a, callTimeout, func(ctx context.Context, s shadower) (any, error) { return nil, s.DiscardShadow(ctx, in.Job) })
 		return nil, err
 	})
 }
 
 func (a shadowRoutes) startShadow(ctx context.Context, in *shadowInput) (*body[jobmanager.ShadowView], error) {
-	return withShadows(ctx, a, func(ctx context.Context, s shadower) (jobmanager.ShadowView, error) {
+	return withShadows(ctx, a, prepareTimeout, func(ctx context.Context, s shadower) (jobmanager.ShadowView, error) {
 		job, err := decodeJob(in.ContentType, in.RawBody, in.Job)
 		if err == nil {
 			err = a.admit(ctx, in.Job, job, "")
@@ -93,15 +94,15 @@ func (a shadowRoutes) promote(ctx context.Context, in *SwitchQuery) (*body[jobma
 
 func shadowHandler[V any](a shadowRoutes, call func(shadower, context.Context, string) (V, error)) func(context.Context, *JobPath) (*body[V], error) {
 	return func(ctx context.Context, in *JobPath) (*body[V], error) {
-		return withShadows(ctx, a, func(ctx context.Context, s shadower) (V, error) { return call(s, ctx, in.Job) })
+		return withShadows(ctx, a, callTimeout, func(ctx context.Context, s shadower) (V, error) { return call(s, ctx, in.Job) })
 	}
 }
 
-func withShadows[V any](ctx context.Context, a shadowRoutes, call func(context.Context, shadower) (V, error)) (*body[V], error) {
+func withShadows[V any](ctx context.Context, a shadowRoutes, limit time.Duration, call func(context.Context, shadower) (V, error)) (*body[V], error) {
 	if a.controller == nil {
 		return nil, unsupported("does not run shadows")
 	}
-	return bounded(ctx, func(ctx context.Context) (V, error) { return call(ctx, a.controller) })
+	return within(ctx, limit, func(ctx context.Context) (V, error) { return call(ctx, a.controller) })
 }
 
 // refuseShadowChanges is middleware that makes the jobs of a shadow read-only.

@@ -54,7 +54,7 @@ func (a *API) registerModules(api huma.API) {
 		Tags:        []string{"modules"},
 		Errors:      []int{http.StatusNotFound},
 	}, func(ctx context.Context, in *moduleInput) (*body[Uploaded], error) {
-		return bounded(ctx, func(ctx context.Context) (Uploaded, error) { return a.describe(ctx, in.Digest) })
+		return within(ctx, prepareTimeout, func(ctx context.Context) (Uploaded, error) { return a.describe(ctx, in.Digest) })
 	})
 	huma.Register(api, huma.Operation{
 		OperationID: "download-module",
