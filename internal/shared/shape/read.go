@@ -217,16 +217,19 @@ func (u union) kinds() string {
 }
 
 // limits lists the allowed values and the constraints of a union.
-func (u union) limits() (text string) {
+func (u union) limits() string {
+	var parts []string
 	for _, f := range u {
 		if f.values != nil {
-			text += " (" + strings.Join(f.values, ", ") + ")"
+			parts = append(parts, " ("+strings.Join(f.values, ", ")+")")
 		}
 		for _, keyword := range sortedKeys(f.constraints) {
-			text += ", " + keyword + " " + f.constraints[keyword]
+			if part := ", " + keyword + " " + f.constraints[keyword]; !slices.Contains(parts, part) {
+				parts = append(parts, part)
+			}
 		}
 	}
-	return text
+	return strings.Join(parts, "")
 }
 
 // Paths describes the values at each path of a type. A type that occurs at several paths is listed at

@@ -49,6 +49,16 @@ func TestRead(t *testing.T) {
 	}
 }
 
+func TestPathsNameAConstraintOfSeveralTypesOnce(t *testing.T) {
+	decimal, err := Parse([]byte(`{"type":["number","string"],"format":"decimal"}`))
+	if err != nil {
+		t.Fatal(err)
+	}
+	if got, want := decimal.Paths()["$"], `number or string, format "decimal"`; got != want {
+		t.Errorf("got %s, want %s", got, want)
+	}
+}
+
 func TestPathsOfARecursiveType(t *testing.T) {
 	tree, err := Parse([]byte(`{"type":"object","properties":{"name":{"anyOf":[{"type":"string","maxLength":9},{"type":"null"}]},"children":{"type":"array","items":{"$ref":"#"}}}}`))
 	if err != nil {
