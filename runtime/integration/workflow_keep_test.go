@@ -111,6 +111,29 @@ func TestMoveTakesTheRunsThatReplayAndListsTheOthers(t *testing.T) {
 	})
 }
 
+// A filter selects from the last checkpoint, and on a busy job some of those runs have ended since.
+func TestMoveSkipsARunThatHasJustFinished(t *testing.T) {
+	for _, dryRun := range []bool{true, false} {
+		withKeptCode(t, func(t *testing.T, c *codeCluster) {
+			c.deploy("a.3", 0, "ends", "waits")
+			job := c.version("a.3.new")
+			job.Checkpoints.Interval = 10 * time.Second
+			c.Deploy(job)
+			c.post("tick", "", "202") // returns at a checkpoint
+			var ending sync.WaitGroup
+			ending.Go(func() { c.endsOn("ends", "a.3") })
+			time.Sleep(time.Second)
+			c.is("ends", "running") // in the last checkpoint
+			runs := jobmanager.RunID{Job: "job", Workflow: flowType}
+			done, err := c.Jobs.Workflows().Repair(t.Context(), jobmanager.Repair{RunID: runs, Move: true, All: true, DryRun: dryRun})
+			if err != nil || done.Refused != 0 || len(done.Runs) != 1 || done.Runs[0].Key != "waits" {
+				t.Errorf("got %+v, %v; want only the run that waits", done, err)
+			}
+			ending.Wait()
+		})
+	}
+}
+
 func TestAResumeMovesARunOnlyIfABugHasPausedIt(t *testing.T) {
 	withKeptCode(t, func(t *testing.T, c *codeCluster) {
 		c.deploy("a.3", 0, "bug", "healthy", "blocked")

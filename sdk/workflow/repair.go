@@ -70,6 +70,7 @@ type Plan struct {
 	Notes     []string
 	Refusal   string // why the repair cannot be made, or empty
 	Warning   string `json:",omitempty"` // what the current code loses of the run's values, if that is no refusal
+	Finished  bool   `json:",omitempty"` // a move is refused only because the run has finished
 
 	edition    abi.Edition // whose rules the repaired run follows
 	rewind     *rewind
@@ -103,6 +104,7 @@ func (how *Repair) Plan(r *Run, key []byte, get func(ID) []byte, now, retention 
 		if r.Status == NotStarted {
 			p.refuse("the run is %s, so it has no code left to run", r.Status)
 		} else if r.Status.Finished() && !how.Finished {
+			p.Finished = true
 			p.refuse("the run is %s, so its code only answers queries; to move it for those, use --finished", r.Status)
 		}
 	case how.Allow && how.Deliver:

@@ -222,6 +222,9 @@ func (p *repairer) send(ctx context.Context, h *master.Handle, how *workflow.Rep
 	if err := json.Unmarshal(body, &done); err != nil {
 		return fmt.Errorf("decode the outcome for run %.200q: %w", view.Key, err)
 	}
+	if done.Finished && p.request.Key == "" { // since the checkpoint; the filter would not select it now
+		return nil
+	}
 	view.Discarded, view.Signals, view.Notes, view.Refusal = done.Discarded, done.Signals, done.Notes, done.Refusal
 	if view.warning = done.Warning; view.warning != "" {
 		view.Notes = slices.Insert(view.Notes, 0, "Warning: "+view.warning+".")
