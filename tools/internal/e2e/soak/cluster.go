@@ -1,7 +1,6 @@
 package main
 
 import (
-	"cmp"
 	"context"
 	"crypto/rand"
 	"errors"
@@ -25,6 +24,8 @@ type cluster struct {
 	weir     *binary.Cluster
 	nodes    []*node // the JobManagers come first
 	admin    client
+
+	heapProfiles bool
 }
 
 func (c *cluster) path(name string) string { return filepath.Join(c.dir, name) }
@@ -59,11 +60,15 @@ func (c *cluster) startWeir(ctx context.Context, dir string) (err error) {
 		return err
 	}
 	c.nodes = nil
+	// The profiler's own memory grows with each new stack that it samples, so it is usually off.
+	profileRate := 0
+	if c.heapProfiles {
+		profileRate = 2048 // bytes
+	}
 	c.weir, err = binary.StartCluster(ctx, binary.ClusterConfig{
 		Path: c.path("weir"), Dir: dir, Kafka: strings.Join(c.kafka.seeds, ","), Election: "kafka",
 		JobManagers: jobManagers, TaskManagers: taskManagers, Slots: 6, Customize: c.addNode,
-		// The heap profile grows with each new stack that it samples, and so does the memory to print it.
-		Env: []string{"GODEBUG=" + cmp.Or(os.Getenv("GODEBUG"), "memprofilerate=0")},
+		Env: []string{fmt.Sprint("GODEBUG=memprofilerate=", profileRate)},
 	})
 	if err != nil {
 		c.nodes = nil // none of them runs

@@ -22,6 +22,7 @@ type options struct {
 	report   string
 	port     int
 	keep     bool
+	heap     bool
 }
 
 func main() {
@@ -33,6 +34,7 @@ func main() {
 	flag.StringVar(&o.report, "report", ".cache/soak.md", "path of the report")
 	flag.IntVar(&o.port, "port", 21000, fmt.Sprintf("first of %d consecutive loopback ports", portCount))
 	flag.BoolVar(&o.keep, "keep", false, "keep the data, logs and samples of a successful run")
+	flag.BoolVar(&o.heap, "heap-profiles", false, "profile the servers' heaps to locate a leak, instead of judging their size")
 	flag.Parse()
 	if flag.NArg() > 0 || o.duration <= 0 || o.state != "memory" && o.state != "disk" {
 		fmt.Fprintln(os.Stderr, "soak takes no arguments, a positive -duration, and -state memory or disk")
@@ -54,7 +56,7 @@ func soak(o options) error {
 	}
 	summary := &report{options: o, commit: describeCommit(ctx)}
 	log.Printf("commit %s, seed %d, directory %s", summary.commit, o.seed, dir)
-	c := &cluster{dir: dir, hosts: hosts{port: o.port}}
+	c := &cluster{dir: dir, hosts: hosts{port: o.port}, heapProfiles: o.heap}
 	if err = c.start(ctx, o.weir); err == nil {
 		err = runTest(ctx, c, summary)
 	}

@@ -39,9 +39,15 @@ var processFigures = map[growth.Figure]*regexp.Regexp{
 
 type measurement map[growth.Figure]int64
 
-func measureNode(ctx context.Context, n *node, token string) (measurement, error) {
+// measureNode leaves out the live heap if the process profiles its heap. Only the text form of the
+// profile has that figure, and printing every stack takes longer than a request may.
+func measureNode(ctx context.Context, n *node, token string, profiled bool) (measurement, error) {
+	heapPath := "heap?gc=1&debug=1"
+	if profiled {
+		heapPath = "heap?gc=1"
+	}
 	_, gcErr := get(ctx, n.pprof+"heap?gc=1", "") // it takes two collections to empty a sync.Pool
-	heap, heapErr := get(ctx, n.pprof+"heap?gc=1&debug=1", "")
+	heap, heapErr := get(ctx, n.pprof+heapPath, "")
 	metrics, metricsErr := get(ctx, n.control+"/metrics", token)
 	m, err := measureDirectory(n.data)
 	if err := errors.Join(gcErr, heapErr, metricsErr, err); err != nil {
@@ -49,6 +55,9 @@ func measureNode(ctx context.Context, n *node, token string) (measurement, error
 	}
 	text := metrics + heap
 	for figure, pattern := range processFigures {
+		if profiled && figure == liveHeap {
+			continue
+		}
 		match := pattern.FindStringSubmatch(text)
 		if match == nil {
 			return nil, fmt.Errorf("%w: %s does not report %s", errWrong, n.name, figure.Name)

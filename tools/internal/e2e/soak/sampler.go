@@ -73,12 +73,12 @@ func (s *sampler) sample(ctx context.Context) error {
 		}
 	}
 	for subject, n := range nodes {
-		m, err := measureNode(ctx, n, s.token)
+		m, err := measureNode(ctx, n, s.token, s.cluster.heapProfiles)
 		if err != nil {
 			return err
 		}
 		s.record(subject, n.server.PID(), m)
-		if err := s.saveGoroutines(ctx, subject, n); err != nil {
+		if err := s.saveProfiles(ctx, subject, n); err != nil {
 			return err
 		}
 	}
@@ -90,15 +90,20 @@ func (s *sampler) sample(ctx context.Context) error {
 	return err
 }
 
-// saveGoroutines keeps a profile for each minute, because a fault may kill a process that leaks
-// before the final dump.
-func (s *sampler) saveGoroutines(ctx context.Context, subject string, n *node) error {
-	profile, err := get(ctx, n.pprof+"goroutine?debug=1", "")
-	if err != nil {
-		return err
+// saveProfiles keeps a goroutine and a heap profile for each minute. A leak is the difference between
+// two of them, and a fault may kill the process before the final dump.
+func (s *sampler) saveProfiles(ctx context.Context, subject string, n *node) error {
+	for extension, path := range map[string]string{"goroutines": "goroutine?debug=1", "heap": "heap"} {
+		profile, err := get(ctx, n.pprof+path, "")
+		if err != nil {
+			return err
+		}
+		name := fmt.Sprintf("%s.minute-%d.%s", subject, time.Since(s.began)/time.Minute, extension)
+		if err := os.WriteFile(s.cluster.path(name), []byte(profile), 0o600); err != nil {
+			return err
+		}
 	}
-	name := fmt.Sprintf("%s.minute-%d.goroutines", subject, time.Since(s.began)/time.Minute)
-	return os.WriteFile(s.cluster.path(name), []byte(profile), 0o600)
+	return nil
 }
 
 func (s *sampler) record(subject string, life int, m measurement) {
