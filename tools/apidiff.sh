@@ -7,6 +7,7 @@ release=${1:-e2efe1b3}
 module=$(go list -m)
 baseline=$PWD/.cache/api-$release
 apidiff=$(go tool -modfile=tools/lint/go.mod -n apidiff)
+export GOFLAGS="${GOFLAGS-} -tags=grpcnotrace" # as in make build, whose packages are in the build cache
 dir=$(mktemp -d)
 trap 'rm -rf "$dir"' EXIT
 
@@ -17,8 +18,10 @@ if [ ! -s "$baseline" ]; then
 	fi
 	mkdir -p .cache
 	git archive "$release" | tar -x -C "$dir"
-	# apidiff compiles the release, but reads only its types.
-	(cd "$dir" && GOFLAGS="${GOFLAGS-} '-gcflags=$module/...=-N -l'" "$apidiff" -m -w api "$module")
+	# apidiff compiles the release, but reads only its types. With today's libraries, which are in the
+	# build cache, only Weir's own packages are compiled.
+	cp go.mod go.sum "$dir"
+	(cd "$dir" && GOFLAGS="$GOFLAGS -mod=mod '-gcflags=$module/...=-N -l'" "$apidiff" -m -w api "$module")
 	mv "$dir/api" "$baseline"
 fi
 
