@@ -137,8 +137,8 @@ ci-status: ## list those shards
 ##@ Test the SDKs and examples
 
 .PHONY: test-rust test-typescript test-api-clients test-client
-test-rust: build ## tests and clippy of the Rust SDK; needs Rust with the wasm32-unknown-unknown target
-	sh tools/test-rust.sh
+test-rust: build ## tests and clippy of the Rust SDK; SLOW=1 adds the slow ones; needs Rust with the wasm32-unknown-unknown target
+	SLOW=$(SLOW) sh tools/test-rust.sh
 test-typescript: build ## tests, ESLint and tsc of the TypeScript SDK; needs Node.js 26 or later
 	bash tools/test-typescript.sh
 test-api-clients: build ## the npm packages openai, ai and stripe in workflows, against mocks; needs Node.js, unshare and ip

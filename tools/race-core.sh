@@ -1,6 +1,6 @@
 #!/bin/sh
-# Runs the packages with the most goroutines, and a quarter of the fast whole-cluster tests, under the
-# race detector. Needs a C compiler. With the argument "build", it only compiles them.
+# Runs the packages with the most goroutines under the race detector. Needs a C compiler. With the
+# argument "build", it only compiles them.
 #
 # The detector needs its own build of every dependency, which costs more than these tests do. So none
 # of the packages links wazero or SQLite. `make race` runs everything.
@@ -12,11 +12,7 @@ for name in exchange ingress live publisher queue remote restore snapshot; do pa
 for name in dispatch jobstore master; do packages="$packages ./runtime/jobmanager/internal/$name"; done
 
 if [ "${1-}" = build ]; then
-	GOGC=400 GOMEMLIMIT=1536MiB exec go list -export -test $packages ./runtime/integration >/dev/null
+	GOGC=400 GOMEMLIMIT=1536MiB exec go list -export -test $packages >/dev/null
 fi
 slow="^($(grep ^Test tools/slow-tests.txt | paste -s -d '|' -))\$"
-failed=0
-go test -vet=off -timeout 6m -skip "$slow" $packages || failed=1
-# As in the Makefile's PART, a test's own name selects it, so a new test changes no other's selection.
-go test -vet=off -timeout 8m -skip "$slow" -run '^(.{4})*.$' ./runtime/integration || failed=1
-exit $failed
+exec go test -vet=off -timeout 6m -skip "$slow" $packages

@@ -1,5 +1,6 @@
 #!/bin/sh
-# Lints and tests the Rust SDK, natively and on the real runtime.
+# Lints and tests the Rust SDK, natively and on the real runtime. Unless SLOW is set, it leaves out
+# tools/slow-tests.txt.
 # Needs cargo with clippy, rustfmt and the target wasm32-unknown-unknown.
 set -eu
 cd "$(dirname "$0")/.."
@@ -13,4 +14,6 @@ for crate in sdk/rust sdk/rust/examples/*; do
 done
 cargo clippy --manifest-path sdk/rust/Cargo.toml --quiet --all-targets -- -D warnings
 cargo test --manifest-path sdk/rust/Cargo.toml --quiet
-go test -vet=off -tags rust,grpcnotrace -count 1 -run '^TestRust' ./cmd/weir ./functions/wasm
+skip=
+[ -n "${SLOW-}" ] || skip="^($(grep ^TestRust tools/slow-tests.txt | paste -s -d '|' -))\$"
+go test -vet=off -tags rust,grpcnotrace -count 1 -skip "$skip" -run '^TestRust' ./cmd/weir ./functions/wasm
