@@ -18,5 +18,5 @@ pub fn run(seed: i64) -> String {
         n as f64 / 7.0,
     );
     let packed = miniz_oxide::deflate::compress_to_vec_zlib(text.repeat(4).as_bytes(), 6);
-    format!("{text} {:x}", Sha256::digest(packed))
+    format!("{text} {:02x?}", Sha256::digest(packed).as_slice())
 }
