@@ -91,12 +91,13 @@ func TestNothingIsDoneToEtcdWhereKafkaChooses(t *testing.T) {
 
 // Whatever changes how storms are drawn gives the seed others.
 func TestTheStormsOfCIKillFortyTimesAndCutFromEtcdHoweverSlowItsMachineIs(t *testing.T) {
-	script, err := os.ReadFile("../../../.ci/run")
+	shards, err := os.ReadFile("../../../.ci/shards.txt")
 	if err != nil {
 		t.Fatal(err)
 	}
 	o := options{election: byEtcd}
-	_, flags, _ := strings.Cut(string(script), "\nchaos=")
+	_, row, _ := strings.Cut(string(shards), "\nchaos ")
+	_, flags, _ := strings.Cut(row, "CHAOSFLAGS=")
 	if _, err := fmt.Sscanf(flags, "'-seed %d'", &o.seed); err != nil {
 		t.Fatalf("find the seed: %v", err)
 	}
