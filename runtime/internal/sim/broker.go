@@ -71,6 +71,14 @@ func (b *logs) produceTo(topic string, partition int, record Record) {
 	}
 }
 
+// swapReaders replaces the ingresses that new records wake, and returns the previous ones.
+func (b *logs) swapReaders(readers []*ingress) []*ingress {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	b.readers, readers = readers, b.readers
+	return readers
+}
+
 // ingress implements router.Ingress over one task's partitions.
 type ingress struct {
 	logs        *logs

@@ -189,12 +189,11 @@ func (c *cluster) round() {
 // feed produces a batch of input, and wakes the ingresses once instead of for every record.
 func (c *cluster) feed() {
 	synctest.Wait()
-	readers := c.logs.readers
-	c.logs.readers = nil
+	readers := c.logs.swapReaders(nil)
 	for range max(c.plan.parallelism*inputRounds/int(scaleInterval/roundTime), 1) {
 		c.produceInput()
 	}
-	c.logs.readers = readers
+	c.logs.swapReaders(readers)
 	for _, r := range readers {
 		r.signal()
 	}
