@@ -29,7 +29,7 @@ func newClone(t *testing.T, shards string) clone {
 	c := clone{t, t.TempDir()}
 	for name, text := range map[string]string{
 		".ci/full":       string(script),
-		".ci/shards.txt": "# name minutes needs pages command\n\n" + shards,
+		".ci/shards.txt": "# name minutes needs reads command\n\n" + shards,
 		".ci/machine.sh": `install_tools() { :; }; has() { [ -e ".git/$1" ]; }`,
 		"Makefile":       "SEEDS ?= 10000\n",
 	} {
@@ -68,7 +68,7 @@ func (c clone) commit(script string) {
 }
 
 func TestAChangeRepeatsTheShardsThatReadIt(t *testing.T) {
-	c := newClone(t, "code 1 - - echo ran code\npage 1 - docs/a.md echo ran page\ndocs 1 - all echo ran docs\n")
+	c := newClone(t, "code 1 - - echo ran code\npage 1 - docs/a.md echo ran page\ndocs 1 - pages echo ran docs\n")
 	c.want(".ci/full status", 1, "", "code not run page not run docs not run 0 of 3")
 	c.want(".ci/full run 'p*' page", 0, "page", "1 of 1")
 	c.want(".ci/full run", 0, "code docs", "3 of 3")
@@ -91,6 +91,23 @@ func TestAChangeRepeatsTheShardsThatReadIt(t *testing.T) {
 		c.want(".ci/full run", 0, change.shards)
 	}
 	c.want(".ci/full run code typo", 2, "", "matches typo")
+}
+
+func TestAChangeOfTestCodeRepeatsTheShardsThatRunIt(t *testing.T) {
+	c := newClone(t, "none 1 - - echo ran none\nsome 1 - a,runtime/internal/sim echo ran some\nall 1 - tests echo ran all\n")
+	c.want(".ci/full run", 0, "none some all")
+	for _, change := range []struct{ file, shards string }{
+		{"a/a_test.go", "some all"},
+		{"ab/a_test.go", "all"},
+		{"runtime/internal/sim/world.go", "some all"},
+		{"tools/internal/e2e/soak/main.go", "all"},
+		{"tools/internal/e2e/network/link.go", "none some all"},
+		{"runtime/internal/similar/a.go", "none some all"},
+		{"ab/a_test.go.in", "none some all"},
+	} {
+		c.commit("install -D /dev/null " + change.file)
+		c.want(".ci/full run", 0, change.shards)
+	}
 }
 
 func TestOnlyAWholeSuccessPassesAShard(t *testing.T) {

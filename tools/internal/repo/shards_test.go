@@ -31,9 +31,9 @@ func TestShardsAreShortAndCoverCI(t *testing.T) {
 		if minutes, _ := strconv.Atoi(columns[1]); minutes < 1 || minutes > 30 && columns[0] != "soak-long" {
 			t.Errorf("shard %s has a limit of %s minutes; divide it", columns[0], columns[1])
 		}
-		for page := range strings.SplitSeq(columns[3], ",") {
-			if page != "-" && page != "all" {
-				fileOfRepository(t, page)
+		for path := range strings.SplitSeq(columns[3], ",") {
+			if _, err := os.Stat(filepath.Join("../../..", path)); err != nil && !slices.Contains([]string{"-", "pages", "tests"}, path) {
+				t.Errorf("shard %s: %v", columns[0], err)
 			}
 		}
 	}
