@@ -61,12 +61,12 @@ func (w *world) writeDraft() bool {
 	if !w.drafts.limited.Load() || !w.established() {
 		return false
 	}
-	w.sendDraft(w.random.IntN(draftKeys), draftBytes+w.random.IntN(draftBytes), new(router.Answer))
+	w.sendDraft(w.random.IntN(draftKeys), draftBytes+w.random.IntN(draftBytes), w.scheduler.steps, new(router.Answer))
 	return true
 }
 
-// sendDraft starts a client that stores a value. Read its answer after draftsIdle.
-func (w *world) sendDraft(key, size int, answer *router.Answer) {
+// sendDraft starts a client that stores a value through a TaskManager. Read its answer after draftsIdle.
+func (w *world) sendDraft(key, size, via int, answer *router.Answer) {
 	w.scheduler.note("write %d bytes to draft %d", size, key)
 	w.drafts.writers.Add(1)
 	step := w.scheduler.steps
@@ -78,7 +78,7 @@ func (w *world) sendDraft(key, size int, answer *router.Answer) {
 		ctx, cancel := context.WithTimeout(context.Background(), 5*time.Second+time.Duration(size))
 		defer cancel()
 		call := &router.Call{Namespace: draftsNamespace, Type: draftType, Key: fmt.Append(nil, key), Body: fmt.Append(nil, size)}
-		*answer, _ = w.front.Load().dispatchVia(ctx, step, call)
+		*answer, _ = w.front.Load().dispatchVia(ctx, via, call)
 	})
 }
 
@@ -119,8 +119,13 @@ func (w *world) judgeDrafts() {
 		if key > 40 {
 			w.violate("quota", "the drafts do not stop at their quota; the last write gets %d", answer.Status)
 		}
-		w.sendDraft(key, draftsQuota/8, &answer)
-		w.until(w.draftsIdle)
+		for via := range w.plan.taskManagers { // those without a task of the job do not forward requests here
+			w.sendDraft(key, draftsQuota/8, key+via, &answer)
+			w.until(w.draftsIdle)
+			if answer.Status != http.StatusNotFound && answer.Status != http.StatusServiceUnavailable {
+				break
+			}
+		}
 		w.wait(time.Second)
 		if refusals++; answer.Status != http.StatusTooManyRequests {
 			refusals = 0
