@@ -166,6 +166,29 @@ func (r *replayer) crash() {
 	r.Ready()
 }
 
+// The log has no result for a call that only an operator has ended.
+func TestADeadlineWaitsForADecidedCallThatIsHeldAgain(t *testing.T) {
+	for _, action := range []string{replayplan.Complete, replayplan.Drop} {
+		deadlineTest(t, func(r *replayer) {
+			r.latency.Store(int64(50 * time.Second))
+			r.write("bob", "pay")
+			for undos := range 3 {
+				for range undos + 1 {
+					request := r.request(replayplan.Input{RepeatedOutput: replayplan.Publish})
+					request.AcceptRepeats = false
+					r.ok(r.Jobs.Restore(r.t.Context(), "job", request))
+					time.Sleep(30 * time.Second)
+					r.has("bob", "")
+				}
+				r.decide("bob", action)
+				time.Sleep(30 * time.Second)
+				r.has("bob", "rt")
+				r.overtook("")
+			}
+		})
+	}
+}
+
 func TestADeadlineWaitsForItsHeldCall(t *testing.T) {
 	deadlineTest(t, func(r *replayer) {
 		r.write("bob", "pay")

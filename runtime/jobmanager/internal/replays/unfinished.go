@@ -42,7 +42,9 @@ func (s *Selection) addCalls(ctx context.Context, e *rewrite.Edit, found map[str
 		return nil
 	}
 	add := stored.Each(func(call *stored.Entry) error {
-		found[string(call.Delayed.Token)] = !identity.IsQuiet(call.Delayed.Message.Ext)
+		if _, decided := found[string(call.Delayed.Token)]; !decided { // otherwise a replay has made it again
+			found[string(call.Delayed.Token)] = !identity.IsQuiet(call.Delayed.Message.Ext)
+		}
 		return nil
 	})
 	reader := stored.NewReader(s.Names, stored.Filter{Kinds: []*stored.Kind{stored.ServiceCall}})
