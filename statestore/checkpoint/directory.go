@@ -1,6 +1,7 @@
 package checkpoint
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -131,6 +132,9 @@ func (d *DirectoryStorage) create(path string, write func(io.Writer) error) erro
 	}
 	if errors.Is(err, syscall.ENOSPC) || errors.Is(err, syscall.EDQUOT) {
 		return errors.Join(err, d.discard()) // frees space for a retry
+	}
+	if errors.Is(err, ErrExists) { // the file may be from a Create that failed or died before its last sync
+		return cmp.Or(d.syncDir(dir), err)
 	}
 	if err != nil {
 		return err

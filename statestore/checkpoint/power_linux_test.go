@@ -223,3 +223,27 @@ func TestALossOfPowerBringsBackNoManifestWhoseFilesWereSwept(t *testing.T) {
 		look()
 	}
 }
+
+// Callers that repeat a write take ErrExists for success.
+func TestATakenNameIsReportedOnlyOnceItIsDurable(t *testing.T) {
+	d, err := Directory(t.TempDir())
+	if err != nil {
+		t.Fatal(err)
+	}
+	var failure error = syscall.EIO
+	d.syncs = func(f *os.File) error {
+		if stat, err := f.Stat(); err != nil || stat.IsDir() {
+			return failure
+		}
+		return nil
+	}
+	for range 2 {
+		if err := d.Create(t.Context(), "a", writeBytes(nil)); !errors.Is(err, syscall.EIO) || errors.Is(err, ErrExists) {
+			t.Fatalf("while the directory cannot be synced: %v", err)
+		}
+	}
+	failure = nil
+	if err := d.Create(t.Context(), "a", writeBytes(nil)); !errors.Is(err, ErrExists) {
+		t.Errorf("afterwards: %v", err)
+	}
+}

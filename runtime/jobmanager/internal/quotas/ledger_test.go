@@ -39,6 +39,26 @@ func TestQuotasThatAreSetAtOnceAreAllKept(t *testing.T) {
 	}
 }
 
+func TestARepeatedQuotaSurvivesAPowerLoss(t *testing.T) {
+	storage := &checkpoint.MemoryStorage{Fail: func(step, _ string) error {
+		if step == "sync" {
+			return errors.ErrUnsupported
+		}
+		return nil
+	}}
+	quota := functions.Quota{Slots: 4}
+	if _, err := writeQuota(t.Context(), storage, "ads", quota); err == nil {
+		t.Fatal("a failed sync was not reported")
+	}
+	if _, err := writeQuota(t.Context(), storage, "ads", quota); err != nil {
+		t.Fatal(err)
+	}
+	storage.Crash()
+	if table, _, err := readQuotas(t.Context(), storage); err != nil || table.Limits["ads"] != quota {
+		t.Errorf("after a power loss: %+v, %v", table, err)
+	}
+}
+
 func FuzzQuotas(f *testing.F) {
 	table := &quotaTable{Sequence: 7, Limits: map[string]functions.Quota{"ads": {Slots: 4, Fuel: 4e9}}}
 	b, err := table.encode()

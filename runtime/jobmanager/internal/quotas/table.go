@@ -50,8 +50,11 @@ func readQuotas(ctx context.Context, storage checkpoint.Storage) (*quotaTable, [
 func writeQuota(ctx context.Context, storage checkpoint.Storage, namespace string, quota functions.Quota) (*quotaTable, error) {
 	for {
 		table, names, err := readQuotas(ctx, storage)
-		if err != nil || table.Limits[namespace] == quota {
-			return table, err
+		if err != nil {
+			return nil, err
+		}
+		if table.Limits[namespace] == quota {
+			return table, quotaFiles.Sync(ctx, storage)
 		}
 		next := &quotaTable{Sequence: table.Sequence + 1, Limits: maps.Clone(table.Limits)}
 		if next.Limits == nil {

@@ -46,6 +46,12 @@ func (s Series) Newest(ctx context.Context, storage checkpoint.Storage) (body []
 	return body, names, err
 }
 
+// Sync makes the newest file durable. It may be from an Append that has failed, so call Sync before
+// reporting that it has a change.
+func (s Series) Sync(ctx context.Context, storage checkpoint.Storage) error {
+	return storage.Sync(ctx, strings.TrimSuffix(s.Prefix, "/"))
+}
+
 // Append creates a file unless it exists, and deletes the oldest of the names that Newest returned.
 // Only a later call of Newest shows whether the file counts, because other writers may have used
 // and deleted its name.

@@ -156,5 +156,5 @@ func (s *Store) read(ctx context.Context) (*file, []string, error) {
 	if err := smallfile.Decode(fileWord, fileFormat, body, f); err != nil {
 		return nil, nil, fmt.Errorf("%s: %w: restore it, or rename it to use the previous totals", names[len(names)-1], err)
 	}
-	return f, names, nil
+	return f, names, files.Sync(ctx, s.storage)
 }

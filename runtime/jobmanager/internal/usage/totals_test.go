@@ -75,3 +75,24 @@ func TestGoldenFileOfFormat1(t *testing.T) {
 		t.Errorf("got %v, %v", s.Stored(), err)
 	}
 }
+
+func TestARepeatedFlushSurvivesAPowerLoss(t *testing.T) {
+	storage, log := &checkpoint.MemoryStorage{Fail: func(step, _ string) error {
+		if step == "sync" {
+			return io.ErrClosedPipe
+		}
+		return nil
+	}}, slog.New(slog.DiscardHandler)
+	store := New(storage, log)
+	store.Add(Totals{"red": {Requests: 1}})
+	if store.Flush(t.Context(), nil) == nil {
+		t.Fatal("a failed sync was not reported")
+	}
+	if err := store.Flush(t.Context(), nil); err != nil {
+		t.Fatal(err)
+	}
+	storage.Crash()
+	if f, _, err := store.read(t.Context()); err != nil || f.Totals["red"].Requests != 1 {
+		t.Errorf("after a power loss: %+v, %v", f, err)
+	}
+}
