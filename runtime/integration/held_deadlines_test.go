@@ -24,6 +24,7 @@ import (
 //	order  asks a gateway with another key, which calls twice and answers g; it does t after 3 seconds
 //	await  starts a run that calls the gateway, and "signal" one that it signals; they end like "run"
 //	both   makes two calls at once
+//	get    makes a call that only reads, and so is not held
 //	tell   calls, and then sends x to the key "ledger"
 func deadlineDiary() runtimetest.Module {
 	diary := func(c *runtimetest.Call) error {
@@ -46,6 +47,8 @@ func deadlineDiary() runtimetest.Module {
 			c.Effect(call)
 			c.Effect(call)
 			return nil
+		case word == "get":
+			c.Effect(abi.Op{Kind: abi.Request, Target: call.Target, Type: []byte("GET"), Key: call.Key, Topic: call.Topic})
 		case word == "tell":
 			c.Effect(call)
 		case word == "pay":

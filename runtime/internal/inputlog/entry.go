@@ -33,7 +33,8 @@ const (
 	Duplicate
 	Timer // has fired; see SetTimer
 	// Unfinished reports that a message has failed, and Finished that it runs again. Value is its identity.
-	// Finished with a call's key reports that an operator has completed or dropped that call.
+	// With the flag Known, Finished has the key of a call that has ended: one of Replay.Unfinished, or one
+	// that an operator has completed or dropped.
 	Unfinished
 	Finished
 	// Progress has in After how far partitions were read between Accepted and Message.Time.

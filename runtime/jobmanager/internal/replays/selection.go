@@ -205,7 +205,7 @@ func (s *Selection) Apply(ctx context.Context, e *rewrite.Edit) error {
 	if err != nil && !errors.Is(err, checkpoint.ErrDamaged) { // an ingress that has missed changes reports that
 		return err
 	}
-	if replay.Unfinished, err = s.unfinished(ctx, e); err != nil && !errors.Is(err, checkpoint.ErrDamaged) {
+	if err := s.listWork(ctx, e, replay); err != nil && !errors.Is(err, checkpoint.ErrDamaged) {
 		return err
 	}
 	var counts *Counts

@@ -11,30 +11,55 @@ import (
 	"github.com/weir-run/weir/internal/base/tags"
 	"github.com/weir-run/weir/runtime/internal/identity"
 	"github.com/weir-run/weir/runtime/internal/inputlog"
+	"github.com/weir-run/weir/runtime/internal/loading"
 	"github.com/weir-run/weir/runtime/internal/stored"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/rewrite"
 	"github.com/weir-run/weir/statestore/checkpoint"
 )
 
-// unfinished returns inputlog.Replay.Unfinished. With an error, it returns what it could read.
-func (s *Selection) unfinished(ctx context.Context, e *rewrite.Edit) (ids [][]byte, _ error) {
-	found := map[string]bool{}
-	_, err := s.scanLog(ctx, func(e *inputlog.Entry) error {
+// listWork sets Unfinished and EndedCalls. With an error, it sets what it could read.
+func (s *Selection) listWork(ctx context.Context, e *rewrite.Edit, r *inputlog.Replay) error {
+	found, ended := map[string]bool{}, map[string]bool{} // found has whether the work is unfinished
+	earlier, err := inputlog.ReadReplay(ctx, s.Storage, s.Point)
+	if loading.HoldsInput(s.Point.Loads) { // its pending input is from before the log
+		for _, id := range earlier.EndedCalls {
+			found[string(id)], ended[string(id)] = false, true
+		}
+	}
+	gap, unread := s.scanLog(ctx, func(e *inputlog.Entry) error {
 		if e.Kind == inputlog.Unfinished || e.Kind == inputlog.Finished {
 			found[string(e.Message.Value)] = e.Kind == inputlog.Unfinished
+			if e.Flags&inputlog.Known != 0 {
+				ended[string(e.Message.Value)] = true
+			}
 		}
 		return nil
 	})
-	if s.Quiet {
-		err = cmp.Or(err, s.addQueued(ctx, found), s.addWaiting(ctx, e, found))
+	if !gap && unread == nil {
+		unread = s.addUnreached(ctx, found)
 	}
-	err = cmp.Or(err, s.addCalls(ctx, e, found))
+	err = cmp.Or(err, unread, s.addQueued(ctx, found), s.addWaiting(ctx, e, found), s.addCalls(ctx, e, found))
 	for _, id := range slices.Sorted(maps.Keys(found)) {
 		if found[id] {
-			ids = append(ids, []byte(id))
+			r.Unfinished = append(r.Unfinished, []byte(id))
+		} else if ended[id] {
+			r.EndedCalls = append(r.EndedCalls, []byte(id))
 		}
 	}
-	return ids, err
+	r.LogsEnds = true
+	return err
+}
+
+// addUnreached adds the unfinished work of the previous replay, unless the log says more about it. If
+// that replay was interrupted, the state has no trace of such work.
+func (s *Selection) addUnreached(ctx context.Context, found map[string]bool) error {
+	previous, err := inputlog.ReadReplay(ctx, s.Storage, s.Latest)
+	for _, id := range previous.Unfinished {
+		if _, logged := found[string(id)]; !logged && previous.LogsEnds {
+			found[string(id)] = true
+		}
+	}
+	return err
 }
 
 func (s *Selection) addCalls(ctx context.Context, e *rewrite.Edit, found map[string]bool) error {
@@ -42,7 +67,7 @@ func (s *Selection) addCalls(ctx context.Context, e *rewrite.Edit, found map[str
 		return nil
 	}
 	add := stored.Each(func(call *stored.Entry) error {
-		if _, decided := found[string(call.Delayed.Token)]; !decided { // otherwise a replay has made it again
+		if _, known := found[string(call.Delayed.Token)]; !known { // otherwise a replay has made it again
 			found[string(call.Delayed.Token)] = !identity.IsQuiet(call.Delayed.Message.Ext)
 		}
 		return nil

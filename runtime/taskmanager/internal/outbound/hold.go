@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"fmt"
 
-	"github.com/weir-run/weir/functions"
 	"github.com/weir-run/weir/internal/base/tags"
 	"github.com/weir-run/weir/internal/shared/replayplan"
 	"github.com/weir-run/weir/router"
@@ -101,9 +100,7 @@ func (h *Holds) Decide(name []byte, decision *replayplan.CallDecision) (found bo
 	if r.Status/100 != 2 {
 		h.Unmake(t.key, t.earlier)
 	}
-	if h.calls.Ended != nil { // without a Result, a later restore would take the call for one that never ended
-		h.calls.Ended(&inputlog.Entry{Kind: inputlog.Finished, Message: functions.Message{Value: c.timer.Token}}, true)
-	}
+	h.calls.keepFinished(string(c.timer.Token))
 	h.noteLate(t, c)
 	h.calls.forget(t)
 	h.calls.count(c, true)

@@ -49,6 +49,7 @@ type ticket struct {
 
 	send       sentcall.Send  // for Dispatcher.Ended; the digest is that of its last request, and empty for GET and HEAD
 	earlier    *sentcall.Call // the identical call from before a restore, if that may have had an effect
+	unfinished string         // its token, if that is in Scope.Unfinished
 	recognized bool           // it is sent only while the service knows its earlier success
 	awaited    bool           // see Dispatcher.Awaited
 	accepted   bool           // another job is working on it
@@ -66,6 +67,9 @@ func (d *Dispatcher) newTicket(e *statestore.Entry, c *call) *ticket {
 	t.unrecorded = t.first.Cancelled && !t.first.Known
 	if d.Ended != nil || d.Holds.needsReview(c) || c.Review.Allowed != 0 {
 		t.callerKey, t.trail = string(c.timer.Message.Key), bytes.Clone(identity.TrailIn(c.link))
+	}
+	if d.Scope.Unfinished[string(c.timer.Token)] {
+		t.unfinished = string(c.timer.Token)
 	}
 	if !c.onlyReads() {
 		t.send.Digest = unsentDigest
@@ -104,7 +108,17 @@ func (d *Dispatcher) end(t *ticket, o inputlog.Outcome) {
 	if !t.held {
 		d.keep(t, inputlog.Result, o)
 	}
+	if t.unfinished != "" {
+		d.keepFinished(t.unfinished)
+	}
 	d.forget(t)
+}
+
+// keepFinished logs that a later restore must not take a call for one that never ended.
+func (d *Dispatcher) keepFinished(token string) {
+	if d.Ended != nil {
+		d.Ended(&inputlog.Entry{Kind: inputlog.Finished, Flags: inputlog.Known, Message: functions.Message{Value: []byte(token)}}, true)
+	}
 }
 
 // keepCall logs a call in the epoch that lets it be sent, so a later restore knows of every effect.
