@@ -1,23 +1,32 @@
 package integration_test
 
 import (
+	"fmt"
+	"strings"
 	"testing"
 	"time"
 
 	"github.com/weir-run/weir/internal/shared/replayplan"
+	"github.com/weir-run/weir/runtime/jobmanager"
 )
 
-// interruptedTest runs a test twice. Its second restore returns to the point of the first, or to one inside the first's replay.
+// interruptedTest gives a test each way to interrupt a replay. The test then restores r.point.
 func interruptedTest(t *testing.T, test func(r *replayer, interrupt func(replayplan.Input))) {
-	for name, inside := range map[string]bool{"same point": false, "point in the replay": true} {
+	for name, next := range map[string]func(r *replayer, undo uint64){
+		"same point":          func(*replayer, uint64) {},
+		"point in the replay": func(r *replayer, _ uint64) { r.point = r.keep() },
+		"undo of an undo": func(r *replayer, undo uint64) {
+			r.point = fmt.Sprint(undo)
+			r.point = fmt.Sprint(r.replay(replayplan.Input{}).Undo)
+		},
+	} {
 		t.Run(name, func(t *testing.T) {
 			replayTest(t, func(r *replayer) {
 				test(r, func(in replayplan.Input) {
 					r.latency.Store(int64(time.Hour))
-					r.counts("waits", r.replay(in).Waiting != "", true)
-					if inside {
-						r.point = r.keep()
-					}
+					view := r.replay(in)
+					r.counts("waits", view.Waiting != "", true)
+					next(r, view.Undo)
 					r.latency.Store(0)
 				})
 			})
@@ -83,5 +92,41 @@ func TestADeadlineWaitsForADecidedCallAfterARestoreIntoAReplay(t *testing.T) {
 		held()
 		r.decide("bob", replayplan.Complete)
 		r.has("bob", "rt")
+	})
+}
+
+func TestSkipOmitsTheOutputOfACallThatAnEarlierReplayHolds(t *testing.T) {
+	deadlineTest(t, func(r *replayer) {
+		r.deploy("good", 1)
+		r.point = r.keep()
+		r.write("bob", "call")
+		r.has("bob", "r")
+		published := r.Broker.Count("out")
+		request := r.request(replayplan.Input{RepeatedOutput: replayplan.Publish})
+		request.AcceptRepeats = false
+		r.ok(r.Jobs.Restore(r.t.Context(), "job", request))
+		r.holds("bob:forgotten")
+		r.undo()
+		r.decide("bob", replayplan.Complete)
+		r.has("bob", "c")
+		r.counts("output", r.Broker.Count("out"), published)
+	})
+}
+
+func TestAReplacedRestoreDoesNotReturnTheReportOfTheNext(t *testing.T) {
+	replayTest(t, func(r *replayer) {
+		r.write("ann", "call b")
+		r.latency.Store(int64(time.Hour))
+		first := make(chan jobmanager.RestoreView)
+		go func() {
+			view, _ := r.Jobs.Restore(r.t.Context(), "job", r.request(replayplan.Input{}))
+			first <- view
+		}()
+		time.Sleep(5 * time.Second)
+		r.latency.Store(0)
+		r.counts("the second restore has a report", r.replay(replayplan.Input{}).Report != nil, true)
+		if view := <-first; view.Report != nil || !strings.Contains(view.Waiting, "replaced") {
+			r.t.Errorf("the first restore waits for %q, and has the report %v", view.Waiting, view.Report)
+		}
 	})
 }

@@ -33,8 +33,8 @@ const (
 	Duplicate
 	Timer // has fired; see SetTimer
 	// Unfinished reports that a message has failed, and Finished that it runs again. Value is its identity.
-	// With the flag Known, Finished has the key of a call that has ended: one of Replay.Unfinished, or one
-	// that an operator has completed or dropped.
+	// Finished with a call's token reports the end of a call in Replay.Unfinished. With the flag Known, it
+	// reports that an operator has completed or dropped a call.
 	Unfinished
 	Finished
 	// Progress has in After how far partitions were read between Accepted and Message.Time.

@@ -31,8 +31,10 @@ type Replay struct {
 	// Unfinished has the identities of the messages, and the keys of the calls, that the replaced state had
 	// not completed. Their output is new, so Quiet ends at them.
 	Unfinished [][]byte `json:"unfinished,omitempty"`
-	// EndedCalls has the keys of the calls with a Finished entry, for a later restore to a point in this replay.
-	EndedCalls [][]byte `json:"endedCalls,omitempty"`
+	// Failed has the messages of Unfinished that had failed, and Decided the calls that an operator had
+	// completed or dropped. A later restore to a point inside this replay needs them.
+	Failed  [][]byte `json:"failed,omitempty"`
+	Decided [][]byte `json:"decided,omitempty"`
 	// LogsEnds says that each item of Unfinished gets a Finished entry. Before 0.7.0, calls got none.
 	LogsEnds bool `json:"logsEnds,omitempty"`
 	// Answered has the answers to the requests that the restore point had accepted, but not answered.

@@ -9,66 +9,82 @@ import (
 
 	"github.com/weir-run/weir/functions"
 	"github.com/weir-run/weir/internal/base/tags"
+	"github.com/weir-run/weir/runtime/internal/delayed"
 	"github.com/weir-run/weir/runtime/internal/identity"
 	"github.com/weir-run/weir/runtime/internal/inputlog"
-	"github.com/weir-run/weir/runtime/internal/loading"
 	"github.com/weir-run/weir/runtime/internal/stored"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/rewrite"
 	"github.com/weir-run/weir/statestore/checkpoint"
 )
 
-// listWork sets Unfinished and EndedCalls. With an error, it sets what it could read.
-func (s *Selection) listWork(ctx context.Context, e *rewrite.Edit, r *inputlog.Replay) error {
-	found, ended := map[string]bool{}, map[string]bool{} // found has whether the work is unfinished
-	earlier, err := inputlog.ReadReplay(ctx, s.Storage, s.Point)
-	if loading.HoldsInput(s.Point.Loads) { // its pending input is from before the log
-		for _, id := range earlier.EndedCalls {
-			found[string(id)], ended[string(id)] = false, true
-		}
+// work is a set of the identities of messages, and of the tokens of calls.
+type work map[string]bool
+
+func workOf(ids [][]byte) work {
+	w := work{}
+	for _, id := range ids {
+		w[string(id)] = true
 	}
-	gap, unread := s.scanLog(ctx, func(e *inputlog.Entry) error {
-		if e.Kind == inputlog.Unfinished || e.Kind == inputlog.Finished {
-			found[string(e.Message.Value)] = e.Kind == inputlog.Unfinished
-			if e.Flags&inputlog.Known != 0 {
-				ended[string(e.Message.Value)] = true
+	return w
+}
+
+func (w work) list() (ids [][]byte) {
+	for _, id := range slices.Sorted(maps.Keys(w)) {
+		ids = append(ids, []byte(id))
+	}
+	return ids
+}
+
+// listWork sets the lists of a replay's work. With an error, it sets what it could read.
+//
+// If the point is inside an earlier replay, its pending input is older than the log after it, so that
+// replay's lists stand for the missing part. If the restore interrupts a replay, the state has no trace
+// of the unfinished work that this has not reached.
+func (s *Selection) listWork(ctx context.Context, e *rewrite.Edit, r *inputlog.Replay) error {
+	earlier, earlierErr := inputlog.ReadReplay(ctx, s.Storage, s.Point)
+	interrupted, interruptedErr := inputlog.ReadReplay(ctx, s.Storage, s.Latest)
+	failed, failedEarlier, decided, unreached, pending := work{}, workOf(earlier.Failed), workOf(earlier.Decided), work{}, work{}
+	if interrupted.LogsEnds {
+		unreached = workOf(interrupted.Unfinished)
+	}
+	note := func(e *inputlog.Entry) error {
+		switch id := e.Message.Value; {
+		case e.Kind == inputlog.Unfinished:
+			failed[string(id)] = true
+		case e.Kind == inputlog.Finished:
+			for _, w := range []work{failed, failedEarlier, unreached} {
+				delete(w, string(id))
 			}
+			if e.Flags&inputlog.Known != 0 {
+				decided[string(id)] = true
+			}
+		case e.Kind == inputlog.Result && e.Outcome().Succeeded(): // if it is pending, a replay has made it again
+			_, _, token, _ := delayed.SplitKey(id)
+			delete(pending, string(token))
 		}
 		return nil
-	})
-	if !gap && unread == nil {
-		unread = s.addUnreached(ctx, found)
 	}
-	err = cmp.Or(err, unread, s.addQueued(ctx, found), s.addWaiting(ctx, e, found), s.addCalls(ctx, e, found))
-	for _, id := range slices.Sorted(maps.Keys(found)) {
-		if found[id] {
-			r.Unfinished = append(r.Unfinished, []byte(id))
-		} else if ended[id] {
-			r.EndedCalls = append(r.EndedCalls, []byte(id))
-		}
+	err := cmp.Or(earlierErr, interruptedErr, s.addCalls(ctx, e, pending),
+		inputlog.ScanPending(ctx, s.Storage, s.Point, func(_ int64, e *inputlog.Entry) error { return note(e) }))
+	gap, logErr := s.scanLog(ctx, note)
+	if !gap && logErr == nil { // otherwise they may have finished
+		maps.Copy(failed, failedEarlier)
+		maps.Copy(pending, unreached)
 	}
-	r.LogsEnds = true
+	maps.DeleteFunc(pending, func(token string, _ bool) bool { return decided[token] })
+	err = cmp.Or(err, logErr, s.addQueued(ctx, pending), s.addWaiting(ctx, e, pending))
+	maps.Copy(pending, failed)
+	r.Unfinished, r.Failed, r.Decided, r.LogsEnds = pending.list(), failed.list(), decided.list(), true
 	return err
 }
 
-// addUnreached adds the unfinished work of the previous replay, unless the log says more about it. If
-// that replay was interrupted, the state has no trace of such work.
-func (s *Selection) addUnreached(ctx context.Context, found map[string]bool) error {
-	previous, err := inputlog.ReadReplay(ctx, s.Storage, s.Latest)
-	for _, id := range previous.Unfinished {
-		if _, logged := found[string(id)]; !logged && previous.LogsEnds {
-			found[string(id)] = true
-		}
-	}
-	return err
-}
-
-func (s *Selection) addCalls(ctx context.Context, e *rewrite.Edit, found map[string]bool) error {
+func (s *Selection) addCalls(ctx context.Context, e *rewrite.Edit, found work) error {
 	if len(e.Job.Services) == 0 {
 		return nil
 	}
 	add := stored.Each(func(call *stored.Entry) error {
-		if _, known := found[string(call.Delayed.Token)]; !known { // otherwise a replay has made it again
-			found[string(call.Delayed.Token)] = !identity.IsQuiet(call.Delayed.Message.Ext)
+		if !identity.IsQuiet(call.Delayed.Message.Ext) {
+			found[string(call.Delayed.Token)] = true
 		}
 		return nil
 	})
@@ -77,7 +93,7 @@ func (s *Selection) addCalls(ctx context.Context, e *rewrite.Edit, found map[str
 }
 
 // addWaiting adds the messages that wait for an ordered function.
-func (s *Selection) addWaiting(ctx context.Context, e *rewrite.Edit, found map[string]bool) error {
+func (s *Selection) addWaiting(ctx context.Context, e *rewrite.Edit, found work) error {
 	if s.Latest.EventTime == nil {
 		return nil
 	}
@@ -91,7 +107,7 @@ func (s *Selection) addWaiting(ctx context.Context, e *rewrite.Edit, found map[s
 	return e.Scan(ctx, s.Latest, checkpoint.GroupRange(0, s.Latest.KeyGroups), reader, 0, func(_ functions.KeyGroup, g stored.Group) error { return add(g) })
 }
 
-func (s *Selection) addQueued(ctx context.Context, found map[string]bool) error {
+func (s *Selection) addQueued(ctx context.Context, found work) error {
 	files, err := checkpoint.OpenSnapshots(ctx, s.Latest.Over(s.Storage), s.Latest.Snapshots)
 	if err != nil {
 		return err
@@ -112,7 +128,7 @@ func (s *Selection) addQueued(ctx context.Context, found map[string]bool) error 
 	}), checkpoint.CloseSnapshots(files))
 }
 
-func addMessages(body []byte, found map[string]bool) {
+func addMessages(body []byte, found work) {
 	var m functions.Message
 	for n, err := functions.ParseMessage(body, &m); err == nil; n, err = functions.ParseMessage(body, &m) {
 		addMessage(&m, found)
@@ -120,7 +136,7 @@ func addMessages(body []byte, found map[string]bool) {
 	}
 }
 
-func addMessage(m *functions.Message, found map[string]bool) {
+func addMessage(m *functions.Message, found work) {
 	if functions.Ext(m.Ext, tags.Origin) != nil && !identity.IsQuiet(m.Ext) {
 		id := identity.Of(m)
 		found[string(id[:])] = true

@@ -91,9 +91,11 @@ func (s *Service) Restore(ctx context.Context, job string, r Request) (view Rest
 	if err := undecided(view.Replay); err != nil {
 		return view, err
 	}
-	deployed, err := s.commit(ctx, h, p)
+	restore := &registry.Restore{Checkpoint: then.Manifest.Number, ErasedRecords: view.ErasedRecords, Input: p.input, Moved: p.moved}
+	deployed, err := s.commit(ctx, h, p, restore)
+	running := deployed.Waiting == ""
 	if err == nil {
-		if deployed.Waiting == "" {
+		if running {
 			deployed.Waiting = awaitReplay(ctx, h)
 		}
 		info, err = h.Inspect(ctx)
@@ -102,6 +104,10 @@ func (s *Service) Restore(ctx context.Context, job string, r Request) (view Rest
 		return view, err
 	}
 	view.Point.Kept, view.Version, view.Waiting = true, deployed.Version, deployed.Waiting
+	if running && restore.ID != 0 && info.Manifest != nil && info.Manifest.Restored > restore.ID {
+		view.Waiting = "nothing, because a later restore has replaced this one"
+		return view, nil
+	}
 	if returns := info.Record.Returns; len(returns) > 0 && returns[len(returns)-1].To == view.Point.Checkpoint {
 		view.Undo = returns[len(returns)-1].From
 	}
@@ -259,7 +265,7 @@ func (s *Service) rewind(ctx context.Context, p *planned) error {
 	return nil
 }
 
-func (s *Service) commit(ctx context.Context, h *master.Handle, p *planned) (api.DeployedView, error) {
+func (s *Service) commit(ctx context.Context, h *master.Handle, p *planned, restore *registry.Restore) (api.DeployedView, error) {
 	then, before := p.then, p.info
 	release, err := s.Jobs.ReserveDeployment(&p.target.Job)
 	if err != nil {
@@ -271,7 +277,6 @@ func (s *Service) commit(ctx context.Context, h *master.Handle, p *planned) (api
 			return api.DeployedView{}, err
 		}
 	}
-	restore := &registry.Restore{Checkpoint: then.Manifest.Number, ErasedRecords: p.view.ErasedRecords, Input: p.input, Moved: p.moved}
 	return h.Restore(ctx, restore, p.Conditions, func(r *registry.Record, m *checkpoint.Manifest, v *registry.Version) error {
 		erasedSince := m != nil && before.Manifest != nil && !slices.Equal(m.Erasures, before.Manifest.Erasures)
 		if erasedSince || r.Version(r.Current).Deployed() != before.Record.Version(before.Record.Current).Deployed() {

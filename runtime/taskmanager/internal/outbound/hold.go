@@ -100,7 +100,7 @@ func (h *Holds) Decide(name []byte, decision *replayplan.CallDecision) (found bo
 	if r.Status/100 != 2 {
 		h.Unmake(t.key, t.earlier)
 	}
-	h.calls.keepFinished(string(c.timer.Token))
+	h.calls.keepFinished(string(c.timer.Token), inputlog.Known)
 	h.noteLate(t, c)
 	h.calls.forget(t)
 	h.calls.count(c, true)

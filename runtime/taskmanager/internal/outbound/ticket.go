@@ -109,15 +109,15 @@ func (d *Dispatcher) end(t *ticket, o inputlog.Outcome) {
 		d.keep(t, inputlog.Result, o)
 	}
 	if t.unfinished != "" {
-		d.keepFinished(t.unfinished)
+		d.keepFinished(t.unfinished, 0)
 	}
 	d.forget(t)
 }
 
 // keepFinished logs that a later restore must not take a call for one that never ended.
-func (d *Dispatcher) keepFinished(token string) {
+func (d *Dispatcher) keepFinished(token string, flags inputlog.Flags) {
 	if d.Ended != nil {
-		d.Ended(&inputlog.Entry{Kind: inputlog.Finished, Flags: inputlog.Known, Message: functions.Message{Value: []byte(token)}}, true)
+		d.Ended(&inputlog.Entry{Kind: inputlog.Finished, Flags: flags, Message: functions.Message{Value: []byte(token)}}, true)
 	}
 }
 
