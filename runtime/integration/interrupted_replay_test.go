@@ -8,6 +8,8 @@ import (
 
 	"github.com/weir-run/weir/internal/shared/replayplan"
 	"github.com/weir-run/weir/runtime/jobmanager"
+	"github.com/weir-run/weir/runtime/runtimetest"
+	"github.com/weir-run/weir/sdk/abi"
 )
 
 // interruptedTest gives a test each way to interrupt a replay. The test then restores r.point.
@@ -129,4 +131,55 @@ func TestAReplacedRestoreDoesNotReturnTheReportOfTheNext(t *testing.T) {
 			r.t.Errorf("the first restore waits for %q, and has the report %v", view.Waiting, view.Report)
 		}
 	})
+}
+
+// The second call of a chain is unfinished, but neither the state nor a replay has it while the first is held.
+func TestOutputBehindAHeldCallIsPublishedOnce(t *testing.T) {
+	for name, next := range map[string]func(*replayer){
+		"restart":      func(r *replayer) { r.undo(); r.crash() },
+		"two restores": func(r *replayer) { r.undo(); r.undo() },
+		"undo": func(r *replayer) {
+			first := r.point
+			r.point = fmt.Sprint(r.undo().Undo)
+			r.undo()
+			r.point = first
+			r.undo()
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			deadlineTest(t, func(r *replayer) {
+				r.Modules["chain"] = chainDiary()
+				r.deploy("chain", 2)
+				r.point = r.keep()
+				r.latency.Store(int64(30 * time.Second))
+				r.write("bob", "call")
+				time.Sleep(40 * time.Second)
+				r.has("bob", "r")
+				published := r.Broker.Count("out")
+				next(r)
+				for range 2 {
+					for range 2 {
+						time.Sleep(time.Minute)
+						r.decide("bob", replayplan.Complete)
+					}
+					r.has("bob", "cc")
+					r.counts("output", r.Broker.Count("out"), published+1)
+					r.undo()
+				}
+			})
+		})
+	}
+}
+
+// chainDiary is a diary whose first result makes a second call.
+func chainDiary() runtimetest.Module {
+	module := diary(false)
+	write := module[0].Run
+	module[0].Run = func(c *runtimetest.Call) error {
+		if abi.PseudoHeader(c.Ext, abi.HeaderStatus) != nil && len(c.States[0]) == 0 {
+			c.Effect(abi.Op{Kind: abi.Request, Target: []byte("pay"), Type: []byte("POST"), Key: []byte("/second"), Topic: []byte("done")})
+		}
+		return write(c)
+	}
+	return module
 }

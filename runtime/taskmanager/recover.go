@@ -69,7 +69,11 @@ func (s *startup) readReplay(ctx context.Context) (err error) {
 	if s.replay, err = inputlog.ReadReplay(ctx, &s.worker.storage, m); err != nil {
 		return fmt.Errorf("read the replay in checkpoint %d: %w", m.Number, err)
 	}
-	for _, id := range s.replay.Unfinished {
+	last, err := inputlog.ReadLast(ctx, &s.worker.storage, m)
+	if err != nil {
+		return fmt.Errorf("read the unfinished work in checkpoint %d: %w", m.Number, err)
+	}
+	for _, id := range slices.Concat(s.replay.Unfinished, last.Unfinished) {
 		unfinished[string(id)] = true
 	}
 	var endings map[uint64]inputlog.Ending

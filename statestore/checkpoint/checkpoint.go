@@ -152,6 +152,8 @@ type Manifest struct {
 	Input keptInput `json:"input,omitzero"`
 	// Replay is the part of that log which the last restore replays.
 	Replay inputReplay `json:"replay,omitzero"`
+	// Unfinished keeps the first of Replay.Files after the replay, if that lists work which had not completed.
+	Unfinished []FileRef `json:"unfinished,omitempty"`
 	// Restored is the ID of the job's last restore.
 	Restored uint64 `json:"restored,omitempty" savepoint:"saved-restore"`
 	// Erasures are the files that list erased keys, so that no restore brings them back.

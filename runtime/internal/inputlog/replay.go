@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"maps"
 	"slices"
@@ -28,15 +29,11 @@ type Replay struct {
 	Quiet bool `json:"quiet,omitempty"`
 	// ByTime is Rounds.ByTime.
 	ByTime bool `json:"byTime,omitempty"`
-	// Unfinished has the identities of the messages, and the keys of the calls, that the replaced state had
-	// not completed. Their output is new, so Quiet ends at them.
+	// Unfinished has the identities of the messages, and the tokens of the calls, that had begun but
+	// never completed. Their output is new, so Quiet ends at them.
 	Unfinished [][]byte `json:"unfinished,omitempty"`
-	// Failed has the messages of Unfinished that had failed, and Decided the calls that an operator had
-	// completed or dropped. A later restore to a point inside this replay needs them.
-	Failed  [][]byte `json:"failed,omitempty"`
+	// Decided has the tokens of the calls that an operator has completed or dropped.
 	Decided [][]byte `json:"decided,omitempty"`
-	// LogsEnds says that each item of Unfinished gets a Finished entry. Before 0.7.0, calls got none.
-	LogsEnds bool `json:"logsEnds,omitempty"`
 	// Answered has the answers to the requests that the restore point had accepted, but not answered.
 	Answered []EarlierAnswer `json:"answered,omitempty"`
 }
@@ -49,17 +46,31 @@ func (r *Replay) Write(w *checkpoint.Writer) error {
 
 // ReadReplay returns the replay of a checkpoint, or an empty one.
 func ReadReplay(ctx context.Context, storage checkpoint.Storage, m *checkpoint.Manifest) (*Replay, error) {
-	r, first := &Replay{}, m.Replay.Files[:min(1, len(m.Replay.Files))]
-	err := eachSection(ctx, storage, first, func(*checkpoint.Section) bool { return true }, func(s *checkpoint.Section, body []byte) error {
+	r, err := readDescription(ctx, storage, m.Replay.Files[:min(1, len(m.Replay.Files))])
+	if !loading.HoldsInput(m.Loads) { // the ingresses have continued
+		r.Resume = nil
+	}
+	return r, err
+}
+
+// ReadLast returns the last replay that had Unfinished or Decided work, or an empty one. Those lists
+// outlast it, because work can wait behind a held call, and a later restore can return to that work.
+func ReadLast(ctx context.Context, storage checkpoint.Storage, m *checkpoint.Manifest) (*Replay, error) {
+	r, err := readDescription(ctx, storage, m.Unfinished)
+	if errors.Is(err, checkpoint.ErrNotExist) { // a leader of an earlier release has swept it
+		return r, nil
+	}
+	return r, err
+}
+
+func readDescription(ctx context.Context, storage checkpoint.Storage, files []checkpoint.FileRef) (*Replay, error) {
+	r := &Replay{}
+	return r, eachSection(ctx, storage, files, func(*checkpoint.Section) bool { return true }, func(s *checkpoint.Section, body []byte) error {
 		if s.Name != replaySection {
 			return checkpoint.ErrNewer
 		}
 		return json.Unmarshal(body, r)
 	})
-	if !loading.HoldsInput(m.Loads) { // the ingresses have continued
-		r.Resume = nil
-	}
-	return r, err
 }
 
 // Apply returns the positions of a checkpoint, with Resume in place of those of the same ingresses.

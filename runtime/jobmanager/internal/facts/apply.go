@@ -31,6 +31,8 @@ type change struct {
 	letters []checkpoint.LetterCount // regroup: the counts of the converted state
 	edited  Edited                   // edit; a replay uses its Warning
 	files   []checkpoint.FileRef     // replay: its description and its entries
+
+	listsWork bool // replay: the description lists unfinished work or decided calls
 }
 
 func keep(*change)     {}
@@ -118,8 +120,8 @@ func Restore(m, point *checkpoint.Manifest, job *functions.Job, id uint64) {
 }
 
 // Replay starts the replay of files in m, which has returned to a restore point. gap may be nil.
-func Replay(m, point *checkpoint.Manifest, files []checkpoint.FileRef, gap *checkpoint.Warning) {
-	apply(replay, m, change{point: point, files: files, edited: Edited{Warning: gap}})
+func Replay(m, point *checkpoint.Manifest, files []checkpoint.FileRef, listsWork bool, gap *checkpoint.Warning) {
+	apply(replay, m, change{point: point, files: files, listsWork: listsWork, edited: Edited{Warning: gap}})
 }
 
 // LoseInput records that the input log of m may lack input before a checkpoint.

@@ -72,6 +72,9 @@ var table = map[string][operations]rule{
 	"Input":  {commit: addInput, attempt: keep, version: keep, savepoint: drop, backup: drop, point: onlyInputCount, restore: keep, regroup: keep, purge: filtered, edit: keep, replay: keep},
 	"Replay": {commit: advanceReplay, attempt: keep, version: keep, savepoint: drop, backup: drop, point: keep, restore: rewind, regroup: keep, purge: filtered, edit: keep, replay: startReplay},
 
+	// Output stays published across a restore, so the list of work that has published none does too.
+	"Unfinished": {commit: expireWork, attempt: keep, version: keep, savepoint: drop, backup: drop, point: drop, restore: keep, regroup: keep, purge: keep, edit: keep, replay: listWork},
+
 	// The entries of Report are in the state. See OpenReport, ResumeBackup and AcknowledgeReport.
 	"Report": {commit: countDifferences, attempt: keep, version: keep, savepoint: savedReport, backup: keep, point: keep, restore: rewindReport, regroup: keep, purge: keep, edit: keep, replay: keep},
 
@@ -218,6 +221,21 @@ func filtered(*change) {}
 func onlyInputCount(c *change) { c.m.Input.Files, c.m.Input.From = nil, 0 }
 
 func startReplay(c *change) { c.m.Replay.Files, c.m.Replay.Cursors = c.files, nil }
+
+func listWork(c *change) {
+	if drop(c); c.listsWork {
+		c.m.Unfinished = []checkpoint.FileRef{c.files[0]}
+		c.m.Unfinished[0].Number = c.m.Number
+	}
+}
+
+// expireWork drops the list once the restore's report has expired, and the log no longer reaches the restore.
+func expireWork(c *change) {
+	m := c.before
+	if len(m.Unfinished) > 0 && m.Report.Time == 0 && (m.Input.From == 0 || m.Input.From > m.Unfinished[0].Number) {
+		drop(c)
+	}
+}
 
 func holdForReplay(c *change) {
 	load := loading.Replay(loading.KeptInput, loading.Cutoff(c.point, c.point.Time.UnixMilli()))

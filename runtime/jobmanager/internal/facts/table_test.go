@@ -117,7 +117,7 @@ var operations = map[string]operation{
 		return e.Finish(), nil
 	},
 	"replay": func(_ *testing.T, _ checkpoint.Storage, m, earlier *checkpoint.Manifest) (*checkpoint.Manifest, error) {
-		facts.Replay(m, earlier, earlier.Replay.Files, &earlier.Warnings[0])
+		facts.Replay(m, earlier, earlier.Replay.Files, true, &earlier.Warnings[0])
 		return m, nil
 	},
 	"purge": func(t *testing.T, storage checkpoint.Storage, m, _ *checkpoint.Manifest) (*checkpoint.Manifest, error) {
@@ -148,6 +148,22 @@ func TestEachOperationFollowsTheTable(t *testing.T) {
 				}
 			}
 		})
+	}
+}
+
+func TestUnfinishedWorkOutlastsTheReportAndThePointsBeforeItsRestore(t *testing.T) {
+	for _, c := range []struct {
+		reportTime int64
+		logFrom    uint64
+		kept       bool
+	}{{1, 8, true}, {0, 7, true}, {0, 8, false}, {0, 0, false}} {
+		m := &checkpoint.Manifest{Number: 7, KeyGroups: 1}
+		facts.Replay(m, m, []checkpoint.FileRef{{Name: "description"}, {Name: "entries"}}, true, nil)
+		m.Report.Time, m.Input.From = c.reportTime, c.logFrom
+		next, _ := operations["commit"](t, nil, m, nil)
+		if kept := len(next.Unfinished) == 1; kept != c.kept {
+			t.Errorf("%+v: the next manifest has %v", c, next.Unfinished)
+		}
 	}
 }
 

@@ -228,7 +228,7 @@ func (s *Selection) Apply(ctx context.Context, e *rewrite.Edit) error {
 				"to undo it, restore point %d", counts.Dropped, s.Latest.Number),
 		}}
 	}
-	facts.Replay(e.Manifest, s.Point, []checkpoint.FileRef{description, entries}, gap)
+	facts.Replay(e.Manifest, s.Point, []checkpoint.FileRef{description, entries}, len(replay.Unfinished)+len(replay.Decided) > 0, gap)
 	facts.OpenReport(e.Manifest, s.Point.Number, s.Latest.Number, s.HoldsCalls)
 	if s.Quiet {
 		facts.ReportSkippedOutput(e.Manifest, s.Point)

@@ -35,46 +35,40 @@ func (w work) list() (ids [][]byte) {
 	return ids
 }
 
-// listWork sets the lists of a replay's work. With an error, it sets what it could read.
+// listWork sets Unfinished and Decided. With an error, it sets what it could read.
 //
-// If the point is inside an earlier replay, its pending input is older than the log after it, so that
-// replay's lists stand for the missing part. If the restore interrupts a replay, the state has no trace
-// of the unfinished work that this has not reached.
+// It starts from the lists of the last restore, because the state has no trace of work that a replay has
+// not reached or an undo has removed, and because a point inside a replay has input from before its log.
 func (s *Selection) listWork(ctx context.Context, e *rewrite.Edit, r *inputlog.Replay) error {
-	earlier, earlierErr := inputlog.ReadReplay(ctx, s.Storage, s.Point)
-	interrupted, interruptedErr := inputlog.ReadReplay(ctx, s.Storage, s.Latest)
-	failed, failedEarlier, decided, unreached, pending := work{}, workOf(earlier.Failed), workOf(earlier.Decided), work{}, work{}
-	if interrupted.LogsEnds {
-		unreached = workOf(interrupted.Unfinished)
-	}
+	last, err := inputlog.ReadLast(ctx, s.Storage, s.Latest)
+	earlier, decided, failed, pending := workOf(last.Unfinished), workOf(last.Decided), work{}, work{}
 	note := func(e *inputlog.Entry) error {
 		switch id := e.Message.Value; {
 		case e.Kind == inputlog.Unfinished:
 			failed[string(id)] = true
 		case e.Kind == inputlog.Finished:
-			for _, w := range []work{failed, failedEarlier, unreached} {
-				delete(w, string(id))
-			}
+			delete(failed, string(id))
+			delete(earlier, string(id))
 			if e.Flags&inputlog.Known != 0 {
 				decided[string(id)] = true
 			}
 		case e.Kind == inputlog.Result && e.Outcome().Succeeded(): // if it is pending, a replay has made it again
 			_, _, token, _ := delayed.SplitKey(id)
 			delete(pending, string(token))
+			delete(earlier, string(token))
 		}
 		return nil
 	}
-	err := cmp.Or(earlierErr, interruptedErr, s.addCalls(ctx, e, pending),
+	err = cmp.Or(err, s.addCalls(ctx, e, pending),
 		inputlog.ScanPending(ctx, s.Storage, s.Point, func(_ int64, e *inputlog.Entry) error { return note(e) }))
-	gap, logErr := s.scanLog(ctx, note)
-	if !gap && logErr == nil { // otherwise they may have finished
-		maps.Copy(failed, failedEarlier)
-		maps.Copy(pending, unreached)
+	gap, unread := s.scanLog(ctx, note)
+	if !gap && unread == nil { // otherwise it may have finished
+		maps.Copy(pending, earlier)
 	}
 	maps.DeleteFunc(pending, func(token string, _ bool) bool { return decided[token] })
-	err = cmp.Or(err, logErr, s.addQueued(ctx, pending), s.addWaiting(ctx, e, pending))
+	err = cmp.Or(err, unread, s.addQueued(ctx, pending), s.addWaiting(ctx, e, pending))
 	maps.Copy(pending, failed)
-	r.Unfinished, r.Failed, r.Decided, r.LogsEnds = pending.list(), failed.list(), decided.list(), true
+	r.Unfinished, r.Decided = pending.list(), decided.list()
 	return err
 }
 
