@@ -183,3 +183,24 @@ func chainDiary() runtimetest.Module {
 	}
 	return module
 }
+
+func TestAResultKeepsItsPlaceAfterARestoreToAPointThatWaitsForIt(t *testing.T) {
+	for _, status := range []int64{200, 402} {
+		replayTest(t, func(r *replayer) {
+			r.deploy("good", 1)
+			r.point = r.keep()
+			r.status.Store(status)
+			r.write("bob", "call timer")
+			time.Sleep(2 * time.Second)
+			r.write("bob", "b")
+			r.has("bob", "rtb")
+			publish := replayplan.Input{RepeatedOutput: replayplan.Publish}
+			r.latency.Store(int64(time.Hour))
+			r.replay(publish)
+			r.point = r.keep()
+			r.latency.Store(int64(time.Second))
+			r.replay(publish)
+			r.has("bob", "rtb")
+		})
+	}
+}

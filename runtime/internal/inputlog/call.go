@@ -65,7 +65,7 @@ type Sent struct {
 // in the state.
 func SentCalls(ctx context.Context, storage checkpoint.Storage, m *checkpoint.Manifest) (map[uint64]Sent, error) {
 	calls := map[uint64]Sent{}
-	return calls, scanReplay(ctx, storage, m, func(_ int64, e *Entry, passed bool) error {
+	return calls, ScanReplay(ctx, storage, m, func(_ int64, e *Entry, passed bool) error {
 		if e.Kind != Call && e.Kind != Result || e.Flags&Removed != 0 {
 			return nil
 		}

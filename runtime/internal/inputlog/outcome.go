@@ -47,7 +47,7 @@ func (e *Entry) Outcome() Outcome {
 // complement of that hash, the Place of its last.
 func Endings(ctx context.Context, storage checkpoint.Storage, m *checkpoint.Manifest) (map[uint64]Ending, error) {
 	endings, open := map[uint64]Ending{}, map[uint64]bool{}
-	err := scanReplay(ctx, storage, m, func(_ int64, e *Entry, passed bool) error {
+	err := ScanReplay(ctx, storage, m, func(_ int64, e *Entry, passed bool) error {
 		if e.Kind != Result && e.Kind != Reopened {
 			return nil
 		}

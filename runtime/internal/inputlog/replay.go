@@ -104,7 +104,7 @@ func (c Cursors) With(others Cursors) Cursors {
 // ScanPending visits the entries that a checkpoint has yet to replay, with their numbers from 1. It
 // visits all shared entries, because positions and watermarks show whether those have been passed.
 func ScanPending(ctx context.Context, storage checkpoint.Storage, m *checkpoint.Manifest, visit func(int64, *Entry) error) error {
-	return scanReplay(ctx, storage, m, func(number int64, e *Entry, passed bool) error {
+	return ScanReplay(ctx, storage, m, func(number int64, e *Entry, passed bool) error {
 		if passed && !e.Shared() {
 			return nil
 		}
@@ -112,7 +112,8 @@ func ScanPending(ctx context.Context, storage checkpoint.Storage, m *checkpoint.
 	})
 }
 
-func scanReplay(ctx context.Context, storage checkpoint.Storage, m *checkpoint.Manifest, visit func(number int64, e *Entry, passed bool) error) error {
+// ScanReplay visits all entries of a checkpoint's replay, and says whether its tasks have passed each.
+func ScanReplay(ctx context.Context, storage checkpoint.Storage, m *checkpoint.Manifest, visit func(number int64, e *Entry, passed bool) error) error {
 	if !loading.HoldsInput(m.Loads) {
 		return nil
 	}

@@ -12,7 +12,9 @@ import (
 	"github.com/weir-run/weir/internal/base/tags"
 	"github.com/weir-run/weir/runtime/internal/erased"
 	"github.com/weir-run/weir/runtime/internal/inputlog"
+	"github.com/weir-run/weir/runtime/internal/loading"
 	"github.com/weir-run/weir/runtime/internal/offsets"
+	"github.com/weir-run/weir/runtime/internal/stored"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/facts"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/rewrite"
 	"github.com/weir-run/weir/sdk/abi"
@@ -26,6 +28,8 @@ type Selection struct {
 	Storage       checkpoint.Storage
 	Point, Latest *checkpoint.Manifest
 	Names         *functions.Dictionary
+
+	pendingCalls map[string]bool // in Point, by their keys in the state; only Apply needs them
 }
 
 // Counts says what becomes of the input.
@@ -85,6 +89,22 @@ func (s *Selection) scanLog(ctx context.Context, visit func(*inputlog.Entry) err
 	return log.From == 0 || max(log.From, intactFrom) > after+1, err
 }
 
+// scanPoint visits the entries that a point inside a replay has yet to replay. These include a Result
+// that its tasks have passed while they still wait for the call, so that the call keeps its place.
+func (s *Selection) scanPoint(ctx context.Context, visit func(*inputlog.Entry) error) error {
+	return inputlog.ScanReplay(ctx, s.Storage, s.Point, func(_ int64, e *inputlog.Entry, passed bool) error {
+		if passed && !e.Shared() {
+			if e.Kind != inputlog.Result || e.Outcome().Cancelled || !s.pendingCalls[string(e.Message.Value)] {
+				return nil
+			}
+			if !e.Outcome().Succeeded() { // its repetition may have taken effect
+				e.Flags &^= inputlog.Known
+			}
+		}
+		return visit(e)
+	})
+}
+
 // scan visits the entries of the replay in order.
 func (s *Selection) scan(ctx context.Context, visit func(*inputlog.Entry) error) (*Counts, error) {
 	c := &Counts{Matched: map[string]bool{}, Requests: map[string]int64{}, Records: map[string]int64{}, Skipped: make([]int64, len(s.Skips))}
@@ -123,7 +143,7 @@ func (s *Selection) scan(ctx context.Context, visit func(*inputlog.Entry) error)
 		return nil
 	}
 	if err == nil {
-		err = inputlog.ScanPending(ctx, s.Storage, s.Point, func(_ int64, e *inputlog.Entry) error { return take(e) })
+		err = s.scanPoint(ctx, take)
 	}
 	if err == nil {
 		_, err = s.scanLog(ctx, take)
@@ -186,16 +206,16 @@ func (s *Selection) selects(e *inputlog.Entry, outcome inputlog.Kind, ledger *er
 func (s *Selection) Positions(ctx context.Context) (*inputlog.Replay, error) {
 	r := &inputlog.Replay{Quiet: s.Quiet, ByTime: s.ByTime}
 	interrupted, unread := inputlog.ReadReplay(ctx, s.Storage, s.Latest)
-	stored, err := offsets.AllPositions(ctx, s.Storage, s.Latest)
+	positions, err := offsets.AllPositions(ctx, s.Storage, s.Latest)
 	if err := cmp.Or(unread, err); err != nil {
 		return r, err
 	}
-	for _, p := range interrupted.Apply(stored) {
+	for _, p := range interrupted.Apply(positions) {
 		if slices.Contains(s.Ingresses, p.Ingress) {
 			r.Resume = append(r.Resume, p)
 		}
 	}
-	r.Reached = append(stored, interrupted.Reached...)
+	r.Reached = append(positions, interrupted.Reached...)
 	return r, nil
 }
 
@@ -204,6 +224,12 @@ func (s *Selection) Apply(ctx context.Context, e *rewrite.Edit) error {
 	replay, err := s.Positions(ctx)
 	if err != nil && !errors.Is(err, checkpoint.ErrDamaged) { // an ingress that has missed changes reports that
 		return err
+	}
+	if loading.HoldsInput(s.Point.Loads) {
+		s.pendingCalls = map[string]bool{}
+		if err := s.eachCall(ctx, e, s.Point, func(call *stored.Entry) { s.pendingCalls[string(call.Key)] = true }); err != nil {
+			return err
+		}
 	}
 	if err := s.listWork(ctx, e, replay); err != nil && !errors.Is(err, checkpoint.ErrDamaged) {
 		return err

@@ -59,8 +59,11 @@ func (s *Selection) listWork(ctx context.Context, e *rewrite.Edit, r *inputlog.R
 		}
 		return nil
 	}
-	err = cmp.Or(err, s.addCalls(ctx, e, pending),
-		inputlog.ScanPending(ctx, s.Storage, s.Point, func(_ int64, e *inputlog.Entry) error { return note(e) }))
+	err = cmp.Or(err, s.eachCall(ctx, e, s.Latest, func(call *stored.Entry) {
+		if !identity.IsQuiet(call.Delayed.Message.Ext) {
+			pending[string(call.Delayed.Token)] = true
+		}
+	}), s.scanPoint(ctx, note))
 	gap, unread := s.scanLog(ctx, note)
 	if !gap && unread == nil { // otherwise it may have finished
 		maps.Copy(pending, earlier)
@@ -72,18 +75,14 @@ func (s *Selection) listWork(ctx context.Context, e *rewrite.Edit, r *inputlog.R
 	return err
 }
 
-func (s *Selection) addCalls(ctx context.Context, e *rewrite.Edit, found work) error {
+// eachCall visits the service calls that are pending in a checkpoint.
+func (s *Selection) eachCall(ctx context.Context, e *rewrite.Edit, m *checkpoint.Manifest, visit func(*stored.Entry)) error {
 	if len(e.Job.Services) == 0 {
 		return nil
 	}
-	add := stored.Each(func(call *stored.Entry) error {
-		if !identity.IsQuiet(call.Delayed.Message.Ext) {
-			found[string(call.Delayed.Token)] = true
-		}
-		return nil
-	})
+	each := stored.Each(func(call *stored.Entry) error { visit(call); return nil })
 	reader := stored.NewReader(s.Names, stored.Filter{Kinds: []*stored.Kind{stored.ServiceCall}})
-	return e.Scan(ctx, s.Latest, checkpoint.GroupRange(0, s.Latest.KeyGroups), reader, 0, func(_ functions.KeyGroup, g stored.Group) error { return add(g) })
+	return e.Scan(ctx, m, checkpoint.GroupRange(0, m.KeyGroups), reader, 0, func(_ functions.KeyGroup, g stored.Group) error { return each(g) })
 }
 
 // addWaiting adds the messages that wait for an ordered function.
