@@ -224,15 +224,24 @@ func startReplay(c *change) { c.m.Replay.Files, c.m.Replay.Cursors = c.files, ni
 
 func listWork(c *change) {
 	if drop(c); c.listsWork {
-		c.m.Unfinished = []checkpoint.FileRef{c.files[0]}
-		c.m.Unfinished[0].Number = c.m.Number
+		renewWork(c, c.files[0])
 	}
 }
 
-// expireWork drops the list once the restore's report has expired, and the log no longer reaches the restore.
+// renewWork records that a restore to this checkpoint needs the list.
+func renewWork(c *change, list checkpoint.FileRef) {
+	list.Number = c.m.Number
+	c.m.Unfinished = []checkpoint.FileRef{list}
+}
+
+// expireWork drops the list once the restore's report has expired, and the log no longer reaches a
+// checkpoint from before its acknowledgement.
 func expireWork(c *change) {
-	m := c.before
-	if len(m.Unfinished) > 0 && m.Report.Time == 0 && (m.Input.From == 0 || m.Input.From > m.Unfinished[0].Number) {
+	switch m := c.before; {
+	case len(m.Unfinished) == 0:
+	case m.Report.Open():
+		renewWork(c, m.Unfinished[0])
+	case m.Report.Time == 0 && (m.Input.From == 0 || m.Input.From > m.Unfinished[0].Number+1):
 		drop(c)
 	}
 }

@@ -151,15 +151,17 @@ func TestEachOperationFollowsTheTable(t *testing.T) {
 	}
 }
 
-func TestUnfinishedWorkOutlastsTheReportAndThePointsBeforeItsRestore(t *testing.T) {
+func TestUnfinishedWorkOutlastsTheReportAndThePointsBeforeItsAcknowledgement(t *testing.T) {
 	for _, c := range []struct {
 		reportTime int64
 		logFrom    uint64
 		kept       bool
-	}{{1, 8, true}, {0, 7, true}, {0, 8, false}, {0, 0, false}} {
+	}{{1, 10, true}, {0, 9, true}, {0, 10, false}, {0, 0, false}} {
 		m := &checkpoint.Manifest{Number: 7, KeyGroups: 1}
 		facts.Replay(m, m, []checkpoint.FileRef{{Name: "description"}, {Name: "entries"}}, true, nil)
-		m.Report.Time, m.Input.From = c.reportTime, c.logFrom
+		m.Report.Time = 1
+		m, _ = operations["commit"](t, nil, m, nil) // checkpoint 8, with an open report
+		m.Report.Time, m.Report.Acknowledged, m.Input.From = c.reportTime, 1, c.logFrom
 		next, _ := operations["commit"](t, nil, m, nil)
 		if kept := len(next.Unfinished) == 1; kept != c.kept {
 			t.Errorf("%+v: the next manifest has %v", c, next.Unfinished)
