@@ -83,3 +83,18 @@ func TestTheModelAcceptsOnlyExactResults(t *testing.T) {
 		}
 	}
 }
+
+func TestALeaderIsInDoubtUntilItHearsFromTheElection(t *testing.T) {
+	const doubt = "etcd is unreachable; remaining leader unless another process is elected\n"
+	for log, want := range map[string]bool{
+		"jobmanager leads\n": false,
+		doubt:                true,
+		doubt + "etcd is reachable again; this process is still the leader\n": false,
+		doubt + "jobmanager lost leadership and is now a standby\n":           false,
+		doubt + "jobmanager lost leadership and is now a standby\n" + doubt:   true,
+	} {
+		if got := leadsInDoubt(log); got != want {
+			t.Errorf("got %v for %q", got, log)
+		}
+	}
+}

@@ -84,6 +84,22 @@ func (c *cluster) terms(host string) int {
 	return bytes.Count(text, []byte("jobmanager leads"))
 }
 
+// checkElection returns an error while a JobManager leads without having heard from the election's service.
+// It is ready meanwhile, but may yet find that its session has expired.
+func (c *cluster) checkElection() error {
+	for _, host := range jobManagers {
+		if text, _ := os.ReadFile(c.logPath(host)); leadsInDoubt(string(text)) {
+			return fmt.Errorf("%s does not know yet whether it is still the leader", host)
+		}
+	}
+	return nil
+}
+
+func leadsInDoubt(log string) bool {
+	_, since, doubted := strings.CutLast(log, "remaining leader unless")
+	return doubted && !strings.Contains(since, "still the leader") && !strings.Contains(since, "lost leadership")
+}
+
 // checkReady accepts a ready server, and a standby that names the leader.
 func (c *cluster) checkReady(ctx context.Context, host string) error {
 	status, body := c.get(ctx, host, "/readyz")

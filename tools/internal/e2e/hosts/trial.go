@@ -138,6 +138,9 @@ func (t *trial) disturb(ctx context.Context) error {
 	if t.heal != nil {
 		err = errors.Join(err, step("heal", t.heal(t, ctx)))
 	}
+	if t.role == everyHost && t.dependency == t.event.election { // otherwise the next event could get its new leader
+		err = errors.Join(err, step("the election did not settle", t.await(ctx, t.limit, t.checkElection)))
+	}
 	return errors.Join(err,
 		step("a host did not return", t.await(ctx, t.limit, func() error { return t.checkHosts(ctx) })),
 		step("after the fault", t.awaitServed(ctx, 2)))
