@@ -110,7 +110,7 @@ func (d *Dispatcher) readdress(c *call, r *attempt, uid string, edition abi.Edit
 	if t.step.Number != 0 && edition.StrictOutcomes() { // a repair of the run must know too
 		m := c.timer.Message
 		m.Value, m.Ext = []byte(c.Service), functions.AppendExt(stepresult.AppendStep(nil, t.step.Run, t.step.Number, 0, 0), tags.Callee, []byte(uid))
-		m.Ext = identity.InheritEra(m.Ext, c.link)
+		m.Ext = identity.Inherit(m.Ext, c.link)
 		d.Queue.Append(&m)
 	}
 	c.Callee, t.unrecorded = uid, false

@@ -46,6 +46,6 @@ func (r *run) readLater() {
 	d.ext = abi.AppendHeader(stepresult.AppendStep(d.ext[:0], id, backlogStep, 0, 0), abi.HeaderPart, "stored")
 	d.ext = d.Scope.CatchUp.Inherit(d.ext, m.Ext)
 	d.Queue.Append(&functions.Message{
-		Target: m.Target, Sender: m.Target, Kind: functions.KindSend, Time: m.Time, Key: m.Key, SenderKey: m.Key, Ext: functions.UserOf(m.Ext).Append(identity.InheritEra(d.ext, m.Ext)),
+		Target: m.Target, Sender: m.Target, Kind: functions.KindSend, Time: m.Time, Key: m.Key, SenderKey: m.Key, Ext: functions.UserOf(m.Ext).Append(identity.Inherit(d.ext, m.Ext)),
 	})
 }

@@ -2,6 +2,7 @@
 package workflows
 
 import (
+	"cmp"
 	secure "crypto/rand"
 	"errors"
 	"fmt"
@@ -11,10 +12,8 @@ import (
 
 	"github.com/weir-run/weir/functions"
 	"github.com/weir-run/weir/internal/base/stacktrace"
-	"github.com/weir-run/weir/internal/base/tags"
 	"github.com/weir-run/weir/internal/shared/shape"
 	"github.com/weir-run/weir/internal/shared/share"
-	"github.com/weir-run/weir/runtime/internal/identity"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/batch"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/effects"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/guest"
@@ -98,21 +97,16 @@ func (d *Driver) runBatch(module int, b *batch.Batch) error {
 	}
 	for i, r := range d.active {
 		r.beginBatch()
-		loud := false // any input may cause the output of this batch
 		for at := b.Groups[i].First; at >= 0; at = b.Next[at] {
-			loud = loud || d.Scope.Secret != nil && !identity.IsQuiet(b.Messages[at].Ext)
 			if err := r.receiveLinked(&b.Messages[at]); err != nil {
 				return err
 			}
-		}
-		if loud && identity.IsQuiet(r.message.Ext) {
-			r.message.Ext = identity.Without(r.message.Ext, tags.Quiet)
 		}
 		for at := b.Groups[i].First; at >= 0 && d.Scope.CatchUp.Active; at = b.Next[at] {
 			r.message.Ext = d.Scope.CatchUp.Inherit(r.message.Ext, b.Messages[at].Ext)
 		}
 		if d.Scope.Secret != nil {
-			if err := r.inheritEra(b, &b.Groups[i]); err != nil {
+			if err := cmp.Or(r.inheritQuiet(b, &b.Groups[i]), r.inheritEra(b, &b.Groups[i])); err != nil {
 				return err
 			}
 		}

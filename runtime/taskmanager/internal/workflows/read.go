@@ -10,6 +10,7 @@ import (
 	"github.com/weir-run/weir/internal/base/tags"
 	"github.com/weir-run/weir/router"
 	"github.com/weir-run/weir/runtime/internal/held"
+	"github.com/weir-run/weir/runtime/internal/identity"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/items"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/timers"
 	"github.com/weir-run/weir/sdk/abi"
@@ -79,7 +80,7 @@ func (r *run) answerQuery(m *functions.Message) error {
 		d.effects.Writer = r.writer()
 		return d.reply(m, answer)
 	}
-	ext := functions.AppendExt(appendVisible(nil, m.Ext), tags.Caller, held.Caller(m))
+	ext := functions.AppendExt(identity.Inherit(appendVisible(nil, m.Ext), m.Ext), tags.Caller, held.Caller(m))
 	d.effects.Writes = append(d.effects.Writes, d.Timers.Schedule(r.group, &timers.Delayed{Due: d.Scope.Now + items.LoadingMillis, Message: functions.Message{
 		Target: m.Target, Key: m.Key, Sender: m.Target, SenderKey: m.Key, Kind: functions.KindSend, Time: m.Time, Value: m.Value,
 		Ext: abi.AppendHeader(ext, abi.HeaderHandler, abi.PseudoHeader(m.Ext, abi.HeaderHandler)),

@@ -203,6 +203,8 @@ func (r *run) SetTimer(run uint64, step uint32, due int64) {
 	case d.Scope.Secret == nil:
 	case step == 0 && (due <= d.Scope.Now || d.Scope.HeldAt != 0): // the run only yields or backs off, which a replay must not prolong
 		d.ext, due = identity.Inherit(d.ext, m.Ext), d.Scope.Held(due)
+	case step == 0: // it stands for the inputs that the run has not handled
+		d.ext = identity.Inherit(inputlog.AppendDelay(d.ext, due-d.Scope.Now), m.Ext)
 	default:
 		d.ext = identity.InheritEra(inputlog.AppendDelay(d.ext, due-d.Scope.Now), m.Ext)
 	}
