@@ -65,7 +65,7 @@ func (s *startup) recover(ctx context.Context) (*wire.Deployed, error) {
 
 // readReplay reads the replay that a restore has started, if any.
 func (s *startup) readReplay(ctx context.Context) (err error) {
-	m, unfinished := s.deploy.Manifest, map[string]bool{}
+	m, unfinished, completed := s.deploy.Manifest, map[string]bool{}, map[string]bool{}
 	if s.replay, err = inputlog.ReadReplay(ctx, &s.worker.storage, m); err != nil {
 		return fmt.Errorf("read the replay in checkpoint %d: %w", m.Number, err)
 	}
@@ -75,6 +75,9 @@ func (s *startup) readReplay(ctx context.Context) (err error) {
 	}
 	for _, id := range slices.Concat(s.replay.Unfinished, last.Unfinished) {
 		unfinished[string(id)] = true
+	}
+	for _, token := range slices.Concat(s.replay.Completed, last.Completed) {
+		completed[string(token)] = true
 	}
 	var endings map[uint64]inputlog.Ending
 	if len(s.plan.Job.Services) > 0 && loading.HoldsInput(m.Loads) {
@@ -96,7 +99,8 @@ func (s *startup) readReplay(ctx context.Context) (err error) {
 		}
 		t.calls.Holds.CompareWith(sent)
 		t.calls.KeepPlaces(endings)
-		t.scope.Unfinished, t.scope.Repeats = unfinished, s.replay.Quiet && len(m.Replay.Cursors) == 0
+		t.scope.Unfinished, t.scope.Completed = unfinished, completed
+		t.scope.Repeats = s.replay.Quiet && len(m.Replay.Cursors) == 0
 	}
 	return nil
 }

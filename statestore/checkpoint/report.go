@@ -20,9 +20,12 @@ type restoreReport struct {
 	// those of the original. It starts at the age of the backup, falls while timers can fire, and then
 	// becomes negative. Without a backup, it is 0.
 	HoldsFor int64 `json:"holdsFor,omitempty"`
-	// SkipsFor is the age of the point in milliseconds if the replay skips repeated output, and otherwise 0.
-	// The timers that follow a held call can take that long to repeat what they did before the restore.
-	SkipsFor int64 `json:"skipsFor,omitempty"`
+	// Rewound is the age of the point in milliseconds. The work that follows a held call can take that
+	// long to repeat what it did before the restore.
+	Rewound int64 `json:"rewound,omitempty"`
+	// RepeatedOutput is "skip" or "publish". It also applies to the work that the point has from an
+	// earlier replay. Only a restore to a point sets it, and none of 0.6.0.
+	RepeatedOutput string `json:"repeatedOutput,omitempty"`
 	// Rereads is true if an operator has set offsets back, and the job has kept its state. Until their
 	// replay has ended, any record of those ingresses may have been processed before.
 	Rereads bool `json:"rereads,omitempty"`

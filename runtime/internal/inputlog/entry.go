@@ -34,7 +34,7 @@ const (
 	Timer // has fired; see SetTimer
 	// Unfinished reports that a message has failed, and Finished that it runs again. Value is its identity.
 	// Finished with a call's token reports the end of a call in Replay.Unfinished. With the flag Known, it
-	// reports that an operator has completed or dropped a call.
+	// reports that an operator has completed or dropped a call; with Failed too, the result was no success.
 	Unfinished
 	Finished
 	// Progress has in After how far partitions were read between Accepted and Message.Time.

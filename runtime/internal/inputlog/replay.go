@@ -34,6 +34,8 @@ type Replay struct {
 	Unfinished [][]byte `json:"unfinished,omitempty"`
 	// Decided has the tokens of the calls that an operator has completed or dropped.
 	Decided [][]byte `json:"decided,omitempty"`
+	// Completed has those of Decided that got a 2xx status. No service has reported that success.
+	Completed [][]byte `json:"completed,omitempty"`
 	// Answered has the answers to the requests that the restore point had accepted, but not answered.
 	Answered []EarlierAnswer `json:"answered,omitempty"`
 }

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"slices"
 
+	"github.com/weir-run/weir/internal/shared/replayplan"
 	"github.com/weir-run/weir/statestore/checkpoint"
 )
 
@@ -23,6 +24,8 @@ type Recorder struct {
 	// OriginalGone is when an operator resumed the job from a backup, in Unix milliseconds, or 0. Nothing
 	// records which calls the original made until then.
 	OriginalGone int64
+	// Skips and Publishes are the last restore's choice for repeated output. Both are false if that is unknown.
+	Skips, Publishes bool
 
 	expires      int64 // of an acknowledged report, in Unix ms
 	holdsFor     int64 // see checkpoint.Manifest.Report
@@ -45,6 +48,7 @@ type Change struct {
 // NewRecorder returns the Recorder for one of the tasks that start from m.
 func NewRecorder(m *checkpoint.Manifest, tasks int) Recorder {
 	r := Recorder{OriginalGone: m.Report.Resumed, Rereads: m.Report.Rereads, holdsFor: m.Report.HoldsFor, holdsRepeats: m.Report.HoldsCalls}
+	r.Skips, r.Publishes = m.Report.RepeatedOutput == replayplan.Skip, m.Report.RepeatedOutput == replayplan.Publish
 	if !m.Report.Open() {
 		r.expires = m.Report.Expires
 		if m.Report.HoldsCalls {

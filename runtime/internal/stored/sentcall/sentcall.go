@@ -66,7 +66,7 @@ type Pause struct {
 const PauseItem, MarkItem = "pause", "asked"
 
 // MissedItem, followed by the cause of a timer, has an empty Pause at the timer's owner. The timer has
-// published its output before the restore, and the replay had not set it yet when it passed that firing.
+// fired before the restore, and the replay had not set it yet when it passed that firing.
 const MissedItem = "missed "
 
 // Record is a value that this package stores.

@@ -5,6 +5,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/weir-run/weir/internal/shared/replayplan"
 	"github.com/weir-run/weir/runtime/internal/loading"
 	"github.com/weir-run/weir/runtime/internal/stored/report"
 	"github.com/weir-run/weir/statestore/checkpoint"
@@ -18,7 +19,7 @@ const reportLifetime = 7 * 24 * time.Hour
 func OpenReport(m *checkpoint.Manifest, point, undo uint64, holdsCalls bool) {
 	r := &m.Report
 	if !r.Open() {
-		r.Counts, r.Acknowledged, r.Expires, r.SkipsFor = nil, 0, 0, 0
+		r.Counts, r.Acknowledged, r.Expires, r.Rewound = nil, 0, 0, 0
 	}
 	if !r.HoldsCalls || !holdsCalls {
 		r.HoldsFor = 0
@@ -27,9 +28,14 @@ func OpenReport(m *checkpoint.Manifest, point, undo uint64, holdsCalls bool) {
 	r.Time, r.Point, r.Undo, r.HoldsCalls = max(m.Time.UnixMilli(), 1), point, undo, holdsCalls
 }
 
-// ReportSkippedOutput makes the open report of m outlast the timers whose output its replay skips.
-func ReportSkippedOutput(m, point *checkpoint.Manifest) {
-	m.Report.SkipsFor = max(m.Report.SkipsFor, m.Time.Sub(point.Time).Milliseconds())
+// ReportRepeatedWork adds to the open report of m how much work its replay repeats, and whether it
+// skips the output.
+func ReportRepeatedWork(m, point *checkpoint.Manifest, skips bool) {
+	r := &m.Report
+	r.Rewound, r.RepeatedOutput = max(r.Rewound, m.Time.Sub(point.Time).Milliseconds()), replayplan.Publish
+	if skips {
+		r.RepeatedOutput = replayplan.Skip
+	}
 }
 
 // ReportMissingInput adds to the open report of m what its replay lacks.
@@ -49,7 +55,12 @@ func ReportMissingInput(m *checkpoint.Manifest, gap bool, missing int64) {
 
 // AcknowledgeReport closes the report of m. The caller must give its entries the report's expiry.
 func AcknowledgeReport(m *checkpoint.Manifest, now time.Time) {
-	m.Report.Acknowledged, m.Report.Expires = now.UnixMilli(), now.Add(reportLifetime).UnixMilli()+max(m.Report.HoldsFor, m.Report.SkipsFor)
+	r := &m.Report
+	extra := max(r.HoldsFor, 0)
+	if r.RepeatedOutput == replayplan.Skip { // its entries must outlast the timers that repeat output
+		extra = max(extra, r.Rewound)
+	}
+	r.Acknowledged, r.Expires = now.UnixMilli(), now.Add(reportLifetime).UnixMilli()+extra
 }
 
 // rewindReport keeps Rereads while such a replay is unfinished. The positions that the restore replaces

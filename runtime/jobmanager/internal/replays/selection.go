@@ -256,9 +256,7 @@ func (s *Selection) Apply(ctx context.Context, e *rewrite.Edit) error {
 	}
 	facts.Replay(e.Manifest, s.Point, []checkpoint.FileRef{description, entries}, len(replay.Unfinished)+len(replay.Decided) > 0, gap)
 	facts.OpenReport(e.Manifest, s.Point.Number, s.Latest.Number, s.HoldsCalls)
-	if s.Quiet {
-		facts.ReportSkippedOutput(e.Manifest, s.Point)
-	}
+	facts.ReportRepeatedWork(e.Manifest, s.Point, s.Quiet)
 	missing := counts.Erased
 	for _, n := range counts.Omitted {
 		missing += n

@@ -9,6 +9,7 @@ import (
 
 	"github.com/weir-run/weir/functions"
 	"github.com/weir-run/weir/internal/base/tags"
+	"github.com/weir-run/weir/internal/shared/replayplan"
 	"github.com/weir-run/weir/runtime/internal/delayed"
 	"github.com/weir-run/weir/runtime/internal/identity"
 	"github.com/weir-run/weir/runtime/internal/inputlog"
@@ -35,13 +36,14 @@ func (w work) list() (ids [][]byte) {
 	return ids
 }
 
-// listWork sets Unfinished and Decided. With an error, it sets what it could read.
+// listWork sets Unfinished, Decided and Completed. With an error, it sets what it could read.
 //
 // It starts from the lists of the last restore, because the state has no trace of work that a replay has
 // not reached or an undo has removed, and because a point inside a replay has input from before its log.
 func (s *Selection) listWork(ctx context.Context, e *rewrite.Edit, r *inputlog.Replay) error {
 	last, err := inputlog.ReadLast(ctx, s.Storage, s.Latest)
-	earlier, decided, failed, pending := workOf(last.Unfinished), workOf(last.Decided), work{}, work{}
+	earlier, decided, completed := workOf(last.Unfinished), workOf(last.Decided), workOf(last.Completed)
+	failed, pending := work{}, work{}
 	note := func(e *inputlog.Entry) error {
 		switch id := e.Message.Value; {
 		case e.Kind == inputlog.Unfinished:
@@ -52,6 +54,9 @@ func (s *Selection) listWork(ctx context.Context, e *rewrite.Edit, r *inputlog.R
 			if e.Flags&inputlog.Known != 0 {
 				decided[string(id)] = true
 			}
+			if e.Flags&(inputlog.Known|inputlog.Failed) == inputlog.Known {
+				completed[string(id)] = true
+			}
 		case e.Kind == inputlog.Result && e.Outcome().Succeeded(): // if it is pending, a replay has made it again
 			_, _, token, _ := delayed.SplitKey(id)
 			delete(pending, string(token))
@@ -60,7 +65,8 @@ func (s *Selection) listWork(ctx context.Context, e *rewrite.Edit, r *inputlog.R
 		return nil
 	}
 	err = cmp.Or(err, s.eachCall(ctx, e, s.Latest, func(call *stored.Entry) {
-		if !identity.IsQuiet(call.Delayed.Message.Ext) {
+		review, _ := call.Delayed.Review() // the task reports damage
+		if !identity.IsQuiet(call.Delayed.Message.Ext) && review.Earlier.Last(replayplan.CallSucceeded) == nil {
 			pending[string(call.Delayed.Token)] = true
 		}
 	}), s.scanPoint(ctx, note))
@@ -71,7 +77,7 @@ func (s *Selection) listWork(ctx context.Context, e *rewrite.Edit, r *inputlog.R
 	maps.DeleteFunc(pending, func(token string, _ bool) bool { return decided[token] })
 	err = cmp.Or(err, unread, s.addQueued(ctx, pending), s.addWaiting(ctx, e, pending))
 	maps.Copy(pending, failed)
-	r.Unfinished, r.Decided = pending.list(), decided.list()
+	r.Unfinished, r.Decided, r.Completed = pending.list(), decided.list(), completed.list()
 	return err
 }
 

@@ -208,7 +208,7 @@ func (a *Applier) request(m *functions.Message, op *Effect) {
 // emit writes an egress record that m caused.
 func (a *Applier) emit(m *functions.Message, op *Effect) {
 	egress := op.egress
-	if a.Scope.Restored && functions.Ext(m.Ext, tags.Quiet) != nil {
+	if a.Scope.Restored && !a.Scope.Report.Publishes && functions.Ext(m.Ext, tags.Quiet) != nil {
 		if kind, err := a.Scope.Plan.Job.Egresses[egress.Index].Connector().Declaration(); err != nil || !kind.Upserts {
 			return
 		}

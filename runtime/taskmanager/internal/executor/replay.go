@@ -34,7 +34,7 @@ func (x *Executor) FireAgain(e *inputlog.Entry, marks []byte) (fired bool, _ err
 	}
 	var d timers.Delayed
 	if !entries[0].Present || d.Parse(name, entries[0].Value) != nil || !e.IsTimer(&d) { // Fire reports damage
-		if identity.IsQuiet(marks) && functions.Ext(e.Message.Ext, tags.Delay) != nil {
+		if (identity.IsQuiet(marks) || x.Scope.Report.HoldsCalls) && functions.Ext(e.Message.Ext, tags.Delay) != nil {
 			if err := x.Calls.Holds.NoteMissed(name, e.Message.Ext); err != nil {
 				return false, err
 			}
@@ -68,15 +68,18 @@ func (x *Executor) FireAgain(e *inputlog.Entry, marks []byte) (fired bool, _ err
 	return true, x.State.Write(entries)
 }
 
-// noteFired keeps a firing. If a replay has set the timer after its place had passed, as after a slow
-// service call, it fires here without output.
+// noteFired keeps a firing. If a replay has passed the timer's place while it waited for a service call,
+// the timer fires here, and its output is a repeat.
 func (x *Executor) noteFired(name []byte, d *timers.Delayed) error {
 	if x.Fired == nil || d.Event {
 		return nil
 	}
 	x.Fired(name, d)
+	if !x.Scope.Report.Skips || identity.IsQuiet(d.Message.Ext) {
+		return nil
+	}
 	missed, err := x.Calls.Holds.Missed(name, d)
-	if missed {
+	if missed || d.FiredBefore() {
 		d.Message.Ext = functions.AppendExt(slices.Clip(d.Message.Ext), tags.Quiet, nil)
 	}
 	return err

@@ -11,10 +11,8 @@ import (
 	"go.opentelemetry.io/otel/trace"
 
 	"github.com/weir-run/weir/functions"
-	"github.com/weir-run/weir/internal/base/tags"
 	"github.com/weir-run/weir/internal/shared/replayplan"
 	"github.com/weir-run/weir/router"
-	"github.com/weir-run/weir/runtime/internal/identity"
 	"github.com/weir-run/weir/runtime/internal/inputlog"
 	"github.com/weir-run/weir/runtime/internal/stored/sentcall"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/monitor"
@@ -127,8 +125,8 @@ func (d *Dispatcher) finish(r *attempt) error {
 	wait, retry := c.record(r, d.Scope.Plan.Job.Service(c.Service), edition, d.Scope.Now)
 	t.unrecorded = false
 	d.health.attempted(t, c.LastError)
-	if t.first.Failed && c.LastError == "" && r.response.Status/100 == 2 { // the output of its success is not a repeat
-		c.link = identity.Without(c.link, tags.Quiet)
+	if c.LastError == "" {
+		d.noteStatus(t, c, r.response.Status)
 	}
 	if d.Holds.repeatFailed(c, r.response.Status, retry) {
 		c.LastError = cmp.Or(c.LastError, "status "+strconv.Itoa(r.response.Status))

@@ -97,10 +97,13 @@ func (h *Holds) Decide(name []byte, decision *replayplan.CallDecision) (found bo
 		r = failure(0, fmt.Sprintf("an operator has dropped the call to service %s after a restore; its outcome is unknown", c.Service))
 		r.unknown, c.link = true, identity.Dropped.Replace(c.link)
 	}
+	flags := inputlog.Known
 	if r.Status/100 != 2 {
 		h.Unmake(t.key, t.earlier)
+		flags |= inputlog.Failed
 	}
-	h.calls.keepFinished(string(c.timer.Token), inputlog.Known)
+	h.calls.noteStatus(t, c, r.Status)
+	h.calls.keepFinished(string(c.timer.Token), flags)
 	h.noteLate(t, c)
 	h.calls.forget(t)
 	h.calls.count(c, true)

@@ -6,6 +6,7 @@ import (
 	"context"
 
 	"github.com/weir-run/weir/functions"
+	"github.com/weir-run/weir/internal/base/tags"
 	"github.com/weir-run/weir/router"
 	"github.com/weir-run/weir/runtime/internal/held"
 	"github.com/weir-run/weir/runtime/internal/identity"
@@ -112,6 +113,13 @@ func (d *Dispatcher) end(t *ticket, o inputlog.Outcome) {
 		d.keepFinished(t.unfinished, 0)
 	}
 	d.forget(t)
+}
+
+// noteStatus lets the result of a replayed call publish its output if it is the call's first success.
+func (d *Dispatcher) noteStatus(t *ticket, c *call, status int) {
+	if t.first.Failed && status/100 == 2 && !d.Scope.Completed[string(c.timer.Token)] {
+		c.link = identity.Without(c.link, tags.Quiet)
+	}
 }
 
 // keepFinished logs that a later restore must not take a call for one that never ended.

@@ -40,6 +40,7 @@ type Scope struct {
 	Restored   bool             // messages may have tags.Quiet
 	Repeats    bool             // the attempt starts from a restore point, whose pending work gets that tag
 	Unfinished map[string]bool  // see inputlog.Replay
+	Completed  map[string]bool  // likewise
 	Era        identity.Era     // of new input; empty unless a restore holds calls
 	Answers    inputlog.Answers // see inputlog.Replay.Answered
 
