@@ -96,7 +96,7 @@ type Calls struct {
 	LastHeldAt  time.Time     `json:"lastHeldAt,omitzero" doc:"Pass it as until to decide only the calls that were counted."`
 	TotalUnmade int           `json:"totalUnmade"`
 	Unmade      []EarlierCall `json:"unmade" doc:"Calls from before the restore that the replay has not made, up to the limit."`
-	Unsettled   bool          `json:"unsettled,omitempty" doc:"True while any call of the job is held, or is being sent after a decision. Its result may still cause the calls in unmade."`
+	Unsettled   bool          `json:"unsettled,omitempty" doc:"True while the job may still make the calls in unmade, because a call is held, or the timers, calls and messages that follow a decision have not ended."`
 
 	TotalDecided int           `json:"totalDecided"`
 	Decided      []DecidedCall `json:"decided" doc:"Up to the limit."`

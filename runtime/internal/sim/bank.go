@@ -61,7 +61,9 @@ func (p *process) callBank(ctx context.Context, r *router.ServiceRequest) (route
 	case said == refuse:
 		return router.ServiceResponse{Status: http.StatusServiceUnavailable}, nil
 	}
-	w.charge(o, r.IdempotencyKey, p.replaced())
+	if r.Path != "/"+reserved { // a reservation takes no money
+		w.charge(o, r.IdempotencyKey, p.replaced())
+	}
 	if said == doubt {
 		return router.ServiceResponse{}, errConnection
 	}

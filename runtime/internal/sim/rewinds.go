@@ -2,7 +2,6 @@ package sim
 
 import (
 	"context"
-	"encoding/json"
 	"time"
 
 	"github.com/weir-run/weir/functions"
@@ -58,18 +57,13 @@ func (w *world) rewindShop() {
 
 // payAgain handles a purchase that the shop already has, as a careless program would: it pays with a
 // new quote, at once or after a delay.
-func (w *world) payAgain(c *runtimetest.Call, call func(service, path string, body []byte)) error {
-	var o purchase
-	if err := json.Unmarshal(c.Value, &o); err != nil {
-		return err
-	}
+func (w *world) payAgain(c *runtimetest.Call, o purchase, call func(service, path string, body []byte)) {
 	w.reach("purchase read again")
 	if o.Slow && !o.Waited {
 		o.Waited = true
 		c.SendLater(purchaseType, c.Key, encode(o), repeatDelay.Milliseconds(), "")
-		return nil
+		return
 	}
 	o.Quote = c.Now
 	call(bankID, "/charges", encode(o))
-	return nil
 }

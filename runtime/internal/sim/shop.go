@@ -1,6 +1,7 @@
 package sim
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"fmt"
@@ -25,6 +26,7 @@ const (
 	purchaseType      = "shop/purchase"
 	entryType         = "books/entry"
 	paymentDeadline   = 3 * time.Second
+	reserved          = "reserved" // the handler for the result of a reservation, and the last part of its path
 )
 
 // The states of a purchase.
@@ -43,6 +45,7 @@ type purchase struct {
 	Quoted bool  `json:",omitempty"` // its payment has a Quote, which differs in a replay
 	Quote  int64 `json:",omitempty"`
 	Waited bool  `json:",omitempty"` // see payAgain
+	Due    bool  `json:",omitempty"` // the delay after its reservation has ended
 }
 
 func (o purchase) key() string { return fmt.Sprint("order-", o.ID) }
@@ -57,7 +60,7 @@ func shop() *sideJob {
 	return &sideJob{
 		name: shopJob, namespace: shopNamespace, topic: purchasesTopic, target: purchaseType,
 		module: func(w *world, _ int) runtimetest.Module {
-			handlers := []functions.HandlerSpec{{Name: bankID, Access: abi.AccessInternal}, {Name: booksJob, Access: abi.AccessInternal}}
+			handlers := []functions.HandlerSpec{{Name: bankID, Access: abi.AccessInternal}, {Name: booksJob, Access: abi.AccessInternal}, {Name: reserved, Access: abi.AccessInternal}}
 			return runtimetest.Module{{Type: purchaseType, States: []string{sideState}, Handlers: handlers, Run: w.purchase}}
 		},
 		configure: (*world).configureShop, committed: (*world).checkShop, tend: (*world).decideRemaining,
@@ -118,21 +121,33 @@ func (w *world) purchase(c *runtimetest.Call) error {
 		state = purchaseBooked
 	case handler == booksJob:
 		state = purchaseUnbooked
-	case state == "":
+	case handler == reserved:
+		c.SendLater(purchaseType, c.Key, abi.PseudoHeader(c.Ext, abi.HeaderTag), repeatDelay.Milliseconds(), "")
+	case handler == "" && len(c.Value) > 0:
 		var o purchase
 		if err := json.Unmarshal(c.Value, &o); err != nil {
 			return err
 		}
+		if state != "" && !o.Due {
+			w.payAgain(c, o, call)
+			return nil
+		}
+		state = cmp.Or(state, purchaseOpen)
+		if w.plan.has("reservations") && !o.Due {
+			o.Due = true
+			c.Effect(abi.Op{
+				Kind: abi.Request, Target: []byte(bankID), Type: []byte(http.MethodPost), Key: []byte("/" + reserved), Topic: []byte(reserved),
+				Value: c.Value, Ext: abi.AppendHeader(nil, abi.HeaderTag, encode(o)),
+			})
+			break
+		}
 		if o.Quoted {
 			o.Quote = c.Now
 		}
-		state = purchaseOpen
 		call(bankID, "/charges", encode(o))
 		if w.plan.has("paymentDeadlines") {
 			c.SendLater(purchaseType, c.Key, nil, paymentDeadline.Milliseconds(), "")
 		}
-	case handler == "" && len(c.Value) > 0:
-		return w.payAgain(c, call)
 	case state != purchaseOpen:
 	case handler != bankID:
 		state = purchaseExpired

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"net/http"
+	"time"
 
 	"github.com/weir-run/weir/internal/shared/replayplan"
 	"github.com/weir-run/weir/runtime/jobmanager"
@@ -44,6 +45,29 @@ func (w *world) decideSome() {
 	r := rand.New(rand.NewPCG(w.random.Uint64(), 0))
 	w.wishFor("decide the held calls", func(ctx context.Context, jobs *jobmanager.Manager) error {
 		return w.decide(ctx, jobs, func() string { return pick(r, replayplan.Send, replayplan.Send, replayplan.Complete, replayplan.Drop) })
+	})
+}
+
+// decideAndAcknowledge lets a hasty operator acknowledge the report right after the decisions. The payments
+// that follow the reservations are then still to come, and the bank checks that none is made again.
+func (w *world) decideAndAcknowledge() {
+	p := w.front.Load()
+	w.wishFor("decide the held calls, and acknowledge the report", func(ctx context.Context, jobs *jobmanager.Manager) error {
+		if err := p.after("decide", w.decide(ctx, jobs, func() string { return replayplan.Send })); err != nil {
+			return err
+		}
+		time.Sleep(repeatDelay / 4)
+		before, err := jobs.RestoreReport(ctx, shopJob, 0)
+		if err := p.after("report", err); err != nil || !before.HoldsCalls {
+			return err
+		}
+		if calls := before.Calls; calls.TotalHeld == 0 && calls.TotalUnmade > 0 && calls.Unsettled {
+			w.reach("payment not made yet")
+		}
+		if _, err = jobs.AcknowledgeRestoreReport(ctx, shopJob); err == nil {
+			w.reach("undo acknowledged")
+		}
+		return err
 	})
 }
 

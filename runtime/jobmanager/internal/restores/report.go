@@ -135,13 +135,13 @@ func (s *Service) Acknowledge(ctx context.Context, job string) (view replayplan.
 		return view, err
 	}
 	err = s.tryAcknowledge(ctx, h)
-	for began := time.Now(); errors.Is(err, errTimersWait) && time.Since(began) < timerWait && ctx.Err() == nil; {
+	for began := time.Now(); errors.Is(err, errTooEarly) && time.Since(began) < timerWait && ctx.Err() == nil; {
 		time.Sleep(timerPoll)
 		err = s.tryAcknowledge(ctx, h)
 	}
-	if errors.Is(err, errTimersWait) {
-		err = notAcknowledged("job %s has timers that wait for the results of decided calls, and their own calls must still be checked; nothing was changed\n"+
-			"let the job run until weir jobs %[1]s shows no pending calls, and try again", h.Name)
+	if errors.Is(err, errTooEarly) {
+		err = notAcknowledged("job %s still has timers or calls that follow from your decisions, and the calls that they cause must be checked too; nothing was changed\n"+
+			"let the job run until weir jobs %[1]s shows no pending calls, and weir restore-report %[1]s lists none as not made yet; then try again", h.Name)
 	}
 	if err != nil {
 		return view, err
@@ -161,9 +161,9 @@ func (s *Service) tryAcknowledge(ctx context.Context, h *master.Handle) error {
 	return acknowledge(ctx, h, c)
 }
 
-var errTimersWait = errors.New("timers that were paused have not fired")
+var errTooEarly = errors.New("the work that follows the decisions has not ended")
 
-// checkTimers returns errTimersWait if a timer that fired before the restore has yet to fire again.
+// checkTimers returns errTooEarly if a timer that fired before the restore has yet to fire again.
 func checkTimers(ctx context.Context, c *snapshots.Snapshot) error {
 	waits := false
 	err := c.Scan(ctx, stored.Filter{Kinds: []*stored.Kind{stored.Timer}}, stored.Each(func(e *stored.Entry) error {
@@ -171,7 +171,7 @@ func checkTimers(ctx context.Context, c *snapshots.Snapshot) error {
 		return nil
 	}))
 	if err == nil && waits {
-		return errTimersWait
+		return errTooEarly
 	}
 	return err
 }
@@ -184,13 +184,16 @@ func acknowledge(ctx context.Context, h *master.Handle, c *snapshots.Snapshot) e
 			"let the job run until weir jobs %[1]s shows no replay", h.Name)
 	}
 	if seen.Report.HoldsCalls { // their callers could time out, and pay in another way
-		held := 0
-		if err := c.EachHeldCall(ctx, replayplan.CallFilter{}, func(*stored.Entry) { held++ }); err != nil {
+		calls, err := c.ReplayCalls(ctx, statequery.CallQuery{Job: c.Job})
+		if err != nil {
 			return err
 		}
-		if held > 0 {
+		if calls.TotalHeld > 0 {
 			return notAcknowledged("job %s has %d held call(s); nothing was changed\n"+
-				"send, complete or drop them first; see weir calls list %[1]s", h.Name, held)
+				"send, complete or drop them first; see weir calls list %[1]s", h.Name, calls.TotalHeld)
+		}
+		if calls.Unsettled && calls.TotalUnmade > 0 { // nothing would hold them
+			return errTooEarly
 		}
 		if err := checkTimers(ctx, c); err != nil {
 			return err

@@ -38,6 +38,9 @@ func (c *Snapshot) ReplayCalls(ctx context.Context, q CallQuery) (replayplan.Cal
 		Gap: c.Manifest.Report.Counts[string(report.Gap)] > 0,
 	}
 	err := c.Scan(ctx, replayedCalls, func(group stored.Group) error { return c.addCalls(&all, q, group) })
+	if r := c.Manifest.Report; err == nil && r.Open() && r.HoldsCalls && all.TotalUnmade > 0 && !all.Unsettled {
+		all.Unsettled, err = c.stillRepeats(ctx)
+	}
 	slices.SortFunc(all.Held, func(a, b replayplan.HeldCall) int { return compareCalls(&a.Call, &b.Call) })
 	slices.SortFunc(all.Decided, func(a, b replayplan.DecidedCall) int { return compareCalls(&a.Call, &b.Call) })
 	slices.SortStableFunc(all.Unmade, func(a, b replayplan.EarlierCall) int { return compareCalls(&a.Call, &b.Call) })
