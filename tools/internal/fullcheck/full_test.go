@@ -77,6 +77,7 @@ func TestAChangeRepeatsTheShardsThatReadIt(t *testing.T) {
 	for _, change := range []struct{ script, shards string }{
 		{"echo >>docs/b.md", "docs"},
 		{"touch README.md", "docs"},
+		{"touch .ci/run", "docs"},
 		{"mkdir -p bench && touch bench/peers.json", "docs"},
 		{"mkdir -p bench/peers && touch bench/peers/package.json", "code page docs"},
 		{"echo >>docs/a.md", "page docs"},
