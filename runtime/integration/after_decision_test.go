@@ -60,7 +60,7 @@ func TestAReportIsNotAcknowledgedWhileADecisionCanStillRepeatACall(t *testing.T)
 			c.Effect(abi.Op{Kind: abi.Request, Target: []byte("pay"), Type: []byte("GET"), Key: []byte("/"), Topic: []byte("done")})
 		},
 	} {
-		for _, output := range []string{replayplan.Skip, replayplan.Publish} {
+		for _, output := range []string{"skip", "publish"} {
 			t.Run(name+" "+output, func(t *testing.T) {
 				deadlineTest(t, func(r *replayer) {
 					r.Modules["installments"] = installments(step)
@@ -140,7 +140,7 @@ func TestTheLastRestoreChoosesTheOutputOfAHeldCall(t *testing.T) {
 	for _, c := range []struct {
 		first, last string
 		repeated    int
-	}{{replayplan.Publish, replayplan.Skip, 0}, {replayplan.Skip, replayplan.Publish, 3}} {
+	}{{"publish", "skip", 0}, {"skip", "publish", 3}} {
 		t.Run(c.first+" then "+c.last, func(t *testing.T) {
 			deadlineTest(t, func(r *replayer) {
 				r.Modules["delayed"] = module
