@@ -73,7 +73,8 @@ func (s *startup) readReplay(ctx context.Context) (err error) {
 	if err != nil {
 		return fmt.Errorf("read the unfinished work in checkpoint %d: %w", m.Number, err)
 	}
-	for _, id := range slices.Concat(s.replay.Unfinished, last.Unfinished) {
+	work := slices.Concat(s.replay.Unfinished, last.Unfinished)
+	for _, id := range work {
 		unfinished[string(id)] = true
 	}
 	for _, token := range slices.Concat(s.replay.Completed, last.Completed) {
@@ -91,7 +92,7 @@ func (s *startup) readReplay(ctx context.Context) (err error) {
 			return fmt.Errorf("read the input to replay: %w", err)
 		}
 	}
-	answers := s.replay.Answers()
+	answers, stops := s.replay.Answers(), inputlog.Stops(work)
 	for _, t := range s.worker.tasks {
 		t.scope.Answers = answers
 		if t.scope.Report.NeedsEra() {
@@ -99,7 +100,7 @@ func (s *startup) readReplay(ctx context.Context) (err error) {
 		}
 		t.calls.Holds.CompareWith(sent)
 		t.calls.KeepPlaces(endings)
-		t.scope.Unfinished, t.scope.Completed = unfinished, completed
+		t.scope.Unfinished, t.scope.Completed, t.scope.Stops = unfinished, completed, stops
 		t.scope.Repeats = s.replay.Quiet && len(m.Replay.Cursors) == 0
 	}
 	return nil

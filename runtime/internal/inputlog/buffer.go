@@ -49,8 +49,13 @@ func (b *Buffer) Void(m *functions.Message, kind Kind) {
 func (b *Buffer) Note(m *functions.Message, kind Kind) {
 	if functions.Ext(m.Ext, tags.Origin) != nil && !identity.IsQuiet(m.Ext) {
 		id := identity.Of(m)
-		b.Add(&Entry{Kind: kind, Message: functions.Message{Value: id[:]}})
+		b.NoteID(id[:], kind)
 	}
+}
+
+// NoteID adds Unfinished or Finished for the work with an identity.
+func (b *Buffer) NoteID(id []byte, kind Kind) {
+	b.Add(&Entry{Kind: kind, Message: functions.Message{Value: id}})
 }
 
 // NoteResponse adds a Failure if a response tells the client of m that the request has failed.

@@ -32,7 +32,8 @@ const (
 	Failure
 	Duplicate
 	Timer // has fired; see SetTimer
-	// Unfinished reports that a message has failed, and Finished that it runs again. Value is its identity.
+	// Unfinished reports that a message has failed, and Finished that it runs again. Value is its identity,
+	// or a Stop.
 	// Finished with a call's token reports the end of a call in Replay.Unfinished. With the flag Known, it
 	// reports that an operator has completed or dropped a call; with Failed too, the result was no success.
 	Unfinished

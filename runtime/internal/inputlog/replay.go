@@ -29,8 +29,8 @@ type Replay struct {
 	Quiet bool `json:"quiet,omitempty"`
 	// ByTime is Rounds.ByTime.
 	ByTime bool `json:"byTime,omitempty"`
-	// Unfinished has the identities of the messages, and the tokens of the calls, that had begun but
-	// never completed. Their output is new, so Quiet ends at them.
+	// Unfinished has the identities of the messages, the tokens of the calls and the Stops of the runs that
+	// had begun but never completed. Their output is new, so Quiet ends at them.
 	Unfinished [][]byte `json:"unfinished,omitempty"`
 	// Decided has the tokens of the calls that an operator has completed or dropped.
 	Decided [][]byte `json:"decided,omitempty"`

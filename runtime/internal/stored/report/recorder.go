@@ -24,6 +24,8 @@ type Recorder struct {
 	// OriginalGone is when an operator resumed the job from a backup, in Unix milliseconds, or 0. Nothing
 	// records which calls the original made until then.
 	OriginalGone int64
+	// Time is that of the restore in Unix milliseconds, or 0 if the job has no report.
+	Time int64
 	// Skips and Publishes are the last restore's choice for repeated output. Both are false if that is unknown.
 	Skips, Publishes bool
 
@@ -48,6 +50,7 @@ type Change struct {
 // NewRecorder returns the Recorder for one of the tasks that start from m.
 func NewRecorder(m *checkpoint.Manifest, tasks int) Recorder {
 	r := Recorder{OriginalGone: m.Report.Resumed, Rereads: m.Report.Rereads, holdsFor: m.Report.HoldsFor, holdsRepeats: m.Report.HoldsCalls}
+	r.Time = m.Report.Time
 	r.Skips, r.Publishes = m.Report.RepeatedOutput == replayplan.Skip, m.Report.RepeatedOutput == replayplan.Publish
 	if !m.Report.Open() {
 		r.expires = m.Report.Expires
@@ -66,8 +69,8 @@ func NewRecorder(m *checkpoint.Manifest, tasks int) Recorder {
 // Exists reports whether the job has a report at a time, acknowledged or not.
 func (r *Recorder) Exists(at int64) bool { return r.Open || at < r.expires }
 
-// NeedsEra reports whether Holds or MayRepeat can be true in this attempt.
-func (r *Recorder) NeedsEra() bool { return r.HoldsCalls || r.holdsFor != 0 }
+// NeedsEra reports whether this attempt must tell the calls of new input from those that it may hold.
+func (r *Recorder) NeedsEra() bool { return r.HoldsCalls || r.holdsFor != 0 || r.Expires != 0 }
 
 // Holds reports whether a call that replayed input causes at a time needs a decision.
 func (r *Recorder) Holds(at int64) bool { return r.HoldsCalls || r.holdsRepeats && r.MayRepeat(at) }

@@ -14,6 +14,7 @@ import (
 	"github.com/weir-run/weir/internal/base/stacktrace"
 	"github.com/weir-run/weir/internal/shared/shape"
 	"github.com/weir-run/weir/internal/shared/share"
+	"github.com/weir-run/weir/runtime/internal/inputlog"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/batch"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/effects"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/guest"
@@ -122,6 +123,7 @@ func (d *Driver) runBatch(module int, b *batch.Batch) error {
 	for i := range b.NumGroups {
 		r := &d.runs[i]
 		r.conclude()
+		r.noteStop()
 		r.machine.Save()
 		d.err = errors.Join(d.err, r.sharePause())
 		d.admission.note(r, d.Scope.Steady)
@@ -186,6 +188,8 @@ func (d *Driver) load(b *batch.Batch) error {
 		if err := r.machine.Load(); err != nil {
 			return fmt.Errorf("workflow %s, key %.255q: %w", r.function.Name, r.message.Key, err)
 		}
+		r.stopped, r.passed = inputlog.Stop{}, inputlog.Stop{}
+		r.stopped = r.stop()
 		r.applyRules()
 		r.finished, r.dryRun, r.unmoved = r.machine.Run.Status.Finished(), true, nil
 		if r.machine.Run.Status == workflow.Paused {

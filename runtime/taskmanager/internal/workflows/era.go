@@ -5,10 +5,7 @@ import (
 	"github.com/weir-run/weir/internal/base/tags"
 	"github.com/weir-run/weir/runtime/internal/identity"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/batch"
-	"github.com/weir-run/weir/runtime/taskmanager/internal/timers"
 	"github.com/weir-run/weir/sdk/abi"
-	"github.com/weir-run/weir/sdk/workflow"
-	"github.com/weir-run/weir/statestore"
 )
 
 // inheritEra gives the cause of a run's effects the identity.Era of its inputs in a batch. Any of them
@@ -40,45 +37,6 @@ func (r *run) inheritEra(b *batch.Batch, g *batch.Group) error {
 		r.message.Ext = era.Replace(r.message.Ext)
 	}
 	return err
-}
-
-// inheritQuiet gives the cause of a run's effects tags.Quiet if all its inputs in a batch have that. Any
-// of them may cause the output, and so may those that arrive before a suspended run continues.
-func (r *run) inheritQuiet(b *batch.Batch, g *batch.Group) error {
-	var repeated, isNew bool
-	for at := g.First; at >= 0; at = b.Next[at] {
-		if ext := b.Messages[at].Ext; identity.IsQuiet(ext) {
-			repeated = true
-		} else if !onlyReads(string(abi.PseudoHeader(ext, abi.HeaderHandler))) {
-			isNew = true
-		}
-	}
-	if quiet := repeated && !isNew; quiet != identity.IsQuiet(r.message.Ext) {
-		r.message.Ext = identity.Without(r.message.Ext, tags.Quiet)
-		if quiet {
-			r.message.Ext = functions.AppendExt(r.message.Ext, tags.Quiet, nil)
-		}
-	}
-	if head := &r.machine.Run; isNew && r.driver.Scope.Restored && head.Status == workflow.Running && (head.Suspended() || head.Attempts > 0) {
-		return r.publishOnWaking()
-	}
-	return nil
-}
-
-// publishOnWaking removes tags.Quiet from the timer that ends the run's suspension.
-func (r *run) publishOnWaking() error {
-	d := r.driver
-	entries := []statestore.Entry{d.Timers.Cancel(r.group, r.message.Target, r.message.Key, timerToken(0))}
-	if err := d.State.Read(d.Scope.Now, entries); err != nil || !entries[0].Present {
-		return err
-	}
-	var timer timers.Delayed
-	if e := entries[0]; timer.Parse(e.Key, e.Value) == nil && identity.IsQuiet(timer.Message.Ext) { // its firing reports damage
-		timer.Message.Ext = identity.Without(timer.Message.Ext, tags.Quiet)
-		e.Value = timer.AppendValue(nil)
-		d.effects.Writes = append(d.effects.Writes, e)
-	}
-	return nil
 }
 
 func onlyReads(handler string) bool {

@@ -5,6 +5,7 @@ import (
 	"encoding/binary"
 	"errors"
 	"fmt"
+	"math"
 	"math/rand/v2"
 	"strconv"
 
@@ -48,6 +49,8 @@ type run struct {
 	activated bool                   // in this batch
 	trapped   bool                   // in this batch; the smaller calls that follow must finish the replay
 	dryRun    bool                   // this batch has no input but dry runs of repairs
+	stopped   inputlog.Stop          // before this batch
+	passed    inputlog.Stop          // in this batch
 	unmoved   error                  // why a resume in this batch has left the run on its code
 }
 
@@ -94,6 +97,9 @@ func (r *run) Get(id workflow.ID) []byte {
 }
 
 func (r *run) Put(id workflow.ID, value []byte, expires int64) {
+	if id.Kind == workflow.Journal && id.Number == r.machine.Run.Entries && value != nil {
+		r.beginTurn(value)
+	}
 	e := scratch.Extend(&r.driver.effects.Writes)
 	r.locate(e, id)
 	r.values[id], e.Value, e.Present, e.Expires = value, value, value != nil, expires
@@ -172,6 +178,7 @@ func (r *run) Apply(id uint64, c *abi.Record) {
 	}
 	op := &d.effects.Staged()[d.applied]
 	d.applied++
+	r.reach(c.Step)
 	if link := r.shareLink(c); link != nil {
 		op.Link = link
 	}
@@ -263,6 +270,9 @@ func (r *run) StopRetries(run uint64, step uint32) {
 }
 
 func (r *run) Notify(caller []byte, result *abi.Record) {
+	if r.machine.Run.Status == workflow.Completed {
+		r.reach(math.MaxUint32)
+	}
 	r.driver.effects.Writer = r.writer()
 	r.driver.effects.Resolve(&r.message, caller, result)
 }
