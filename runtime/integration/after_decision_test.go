@@ -1,8 +1,6 @@
 package integration_test
 
 import (
-	"context"
-	"errors"
 	"fmt"
 	"slices"
 	"strings"
@@ -10,12 +8,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/weir-run/weir/functions"
 	"github.com/weir-run/weir/internal/shared/replayplan"
-	guests "github.com/weir-run/weir/internal/testenv/workflowguest"
-	"github.com/weir-run/weir/router"
 	"github.com/weir-run/weir/runtime/runtimetest"
-	"github.com/weir-run/weir/runtime/taskmanager"
 	"github.com/weir-run/weir/sdk/abi"
 )
 
@@ -184,83 +178,83 @@ func TestASuccessThatReplacesAFailureIsPublishedOnce(t *testing.T) {
 	}
 }
 
-// shipping has a run that pays, waits for the signal "go" if waits is set, and then makes the diary
-// publish a record. Its next activation fails if fails is set.
-func shipping(waits bool, fails *atomic.Bool) runtimetest.Module {
+// Bob's result makes a payout due, and a timer that repeats every minute makes it with another key.
+func TestAPayoutThatAnAcknowledgedReportListsIsHeldOnce(t *testing.T) {
 	module := diary(false)
 	write := module[0].Run
 	module[0].Run = func(c *runtimetest.Call) error {
-		if target, found := strings.CutPrefix(string(c.Value), "flow"); found {
-			c.Effect(abi.Op{Kind: abi.Send, Target: []byte("t/flow" + target), Key: []byte(c.Key)})
-			return nil
+		word, isResult := string(c.Value), abi.PseudoHeader(c.Ext, abi.HeaderStatus) != nil
+		switch {
+		case c.Key == "bob" && isResult:
+			c.Send("t/diary", "payouts", []byte("due"))
+		case c.Key != "payouts":
+			return write(c)
+		case word == "due":
+			c.Set(0, c.Value)
+		case word == "tick":
+			c.SendLater("t/diary", c.Key, c.Value, 60_000, "tick")
 		}
-		return write(c)
+		if word == "tick" && string(c.States[0]) == "due" || word == "now" {
+			c.Set(0, []byte("paid"))
+			c.Effect(abi.Op{Kind: abi.Request, Target: []byte("pay"), Type: []byte("POST"), Key: []byte("/payout"), Topic: []byte("done")})
+		}
+		return nil
 	}
-	guest := &guests.Guest{Body: func(run *guests.Run) abi.Record {
-		run.Do(guests.Command(abi.RecordRequest, "pay", "/", ""))
-		if waits {
-			run.Do(guests.Wait("go"))
-		}
-		run.Step(guests.Command(abi.RecordSend, "t/diary", run.Key, "s"))
-		return guests.Return("")
-	}}
-	return append(module, runtimetest.Workflow("t/flow", func(key string, activation []byte) ([]byte, error) {
-		if fails.Swap(false) {
-			return nil, errors.New("out of time")
-		}
-		return guest.Activate(key, activation)
-	}))
+	deadlineTest(t, func(r *replayer) {
+		r.Modules["payouts"] = module
+		r.deploy("payouts", 2)
+		r.point = r.keep()
+		r.write("payouts", "tick")
+		r.write("bob", "call")
+		time.Sleep(70 * time.Second)
+		r.undo()
+		r.decide("bob", replayplan.Complete)
+		r.holds("payouts")
+		r.ok(r.Jobs.AcknowledgeRestoreReport(r.t.Context(), "job"))
+		sent := r.requests.Load()
+		r.write("payouts", "now due") // new input is not held
+		time.Sleep(70 * time.Second)
+		r.holds("payouts:different payouts")
+		r.counts("requests", r.requests.Load(), sent+1)
+		r.decide("payouts", replayplan.Complete)
+		r.write("payouts", "due")
+		time.Sleep(70 * time.Second)
+		r.counts("requests after the decision", r.requests.Load(), sent+2)
+	})
 }
 
-// A run that waits for its module or for a retry continues from a timer, which stands for its inputs.
-func TestARunThatContinuesLaterPublishesOnlyNewOutput(t *testing.T) {
-	for name, c := range map[string]struct {
-		fails, waits bool
-		want         int
-	}{
-		"earlier module":              {},
-		"retry":                       {fails: true},
-		"new signal before the retry": {fails: true, waits: true, want: 1},
-	} {
-		t.Run(name, func(t *testing.T) {
+func TestATimerForAFixedTimeFiresAtItsPlaceAndPublishesOnce(t *testing.T) {
+	for _, cause := range []string{"request", "result of a held call"} {
+		t.Run(cause, func(t *testing.T) {
 			deadlineTest(t, func(r *replayer) {
-				var fails atomic.Bool
-				r.Modules["first"], r.Modules["second"] = shipping(c.waits, &fails), shipping(c.waits, &fails)
-				adjust := r.adjust
-				r.adjust = func(job *functions.Job) {
-					adjust(job)
-					job.Modules[0].Description.Features = append(job.Modules[0].Description.Features, abi.Edition(3).Feature())
-					job.Compatibility, job.Modules[0].Retry = functions.Release070, functions.Retry{Attempts: 2, Backoff: 3 * time.Second}
-				}
-				configure := r.Configure
-				r.Configure = func(config *taskmanager.Config) {
-					configure(config)
-					load := config.Modules
-					config.Modules = func(ctx context.Context, m *functions.Module) (taskmanager.Module, error) {
-						time.Sleep(time.Second)
-						return load(ctx, m)
+				module, deadline := diary(false), time.Now().Add(30*time.Second).UnixMilli()
+				write := module[0].Run
+				module[0].Run = func(c *runtimetest.Call) error {
+					if string(c.Value) != "until" && abi.PseudoHeader(c.Ext, abi.HeaderStatus) == nil {
+						return write(c)
 					}
+					c.SendLater("t/diary", c.Key, []byte("t"), max(deadline-c.Now, 1), "")
+					return nil
 				}
-				r.crash()
-				r.deploy("first", 2)
+				r.Modules["fixed time"] = module
+				r.deploy("fixed time", 2)
 				r.point = r.keep()
-				r.write("bob", "flow")
+				want, word := "tb", "until"
+				if cause != "request" {
+					want, word = "bt", "call"
+				}
+				r.write("bob", word)
 				time.Sleep(time.Minute)
+				r.write("bob", "b")
+				r.has("bob", "tb")
 				published := r.Broker.Count("out")
 				r.undo()
-				r.holds("bob:forgotten")
-				if !c.fails {
-					r.deploy("second", 2)
+				if cause != "request" {
+					r.decide("bob", replayplan.Complete)
 				}
-				fails.Store(c.fails)
-				r.decide("bob", replayplan.Complete)
-				r.send(router.Call{Namespace: "default", Type: "t/flow", Handler: functions.WorkflowStatus, Key: []byte("bob")})
-				if c.waits {
-					r.write("bob", "flow#signal.go")
-				}
-				r.has("bob", "s")
-				r.counts("the activation has failed", fails.Load(), false)
-				r.counts("new output", r.Broker.Count("out")-published, c.want)
+				time.Sleep(time.Minute)
+				r.has("bob", want)
+				r.counts("output", r.Broker.Count("out"), published)
 			})
 		})
 	}

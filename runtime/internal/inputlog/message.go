@@ -7,6 +7,7 @@ import (
 	"github.com/weir-run/weir/internal/base/tags"
 	"github.com/weir-run/weir/router"
 	"github.com/weir-run/weir/runtime/internal/delayed"
+	"github.com/weir-run/weir/runtime/internal/identity"
 	"github.com/weir-run/weir/sdk/abi"
 )
 
@@ -134,7 +135,26 @@ func AppendCause(ext []byte, d *delayed.Entry) []byte {
 	return ext
 }
 
-// IsTimer reports whether d is the timer of e: the restored one, or one with the same cause and delay.
+// IsTimer reports whether d is the timer of e: the restored one, or one that repeats it.
 func (e *Entry) IsTimer(d *delayed.Entry) bool {
-	return bytes.Equal(AppendCause(nil, d), e.Message.Ext) && (d.Due == e.Message.Time || functions.Ext(e.Message.Ext, tags.Delay) != nil)
+	cause, delay, found := CutDelay(e.Message.Ext)
+	if !found {
+		return d.Due == e.Message.Time && bytes.Equal(AppendCause(nil, d), cause)
+	}
+	return RepeatsTimer(d, cause, delay)
+}
+
+// CutDelay splits the result of AppendCause.
+func CutDelay(ext []byte) (cause []byte, delay int64, found bool) {
+	if b := functions.Ext(ext, tags.Delay); len(b) == 8 {
+		return identity.Without(ext, tags.Delay), int64(le.Uint64(b)), true
+	}
+	return ext, 0, false
+}
+
+// RepeatsTimer reports whether d has the cause of a timer that has fired, and either its delay or the
+// shortest. A timer for a fixed time has that in a replay, because its time has passed.
+func RepeatsTimer(d *delayed.Entry, cause []byte, delay int64) bool {
+	own, ownDelay, found := CutDelay(AppendCause(nil, d))
+	return found && bytes.Equal(own, cause) && (ownDelay == delay || ownDelay <= 1)
 }

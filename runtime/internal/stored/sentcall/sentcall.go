@@ -3,6 +3,8 @@
 package sentcall
 
 import (
+	"crypto/sha256"
+	"encoding/binary"
 	"encoding/json"
 	"strings"
 
@@ -36,6 +38,9 @@ type Call struct {
 	History History `json:"history,omitempty"`
 }
 
+// RunCause returns the Call.Cause of the calls of a run.
+func RunCause(run uint64) []byte { return binary.LittleEndian.AppendUint64(nil, run) }
+
 // Decided is a call that was held.
 type Decided struct {
 	Call
@@ -65,12 +70,28 @@ type Pause struct {
 // of another key has paused.
 const PauseItem, MarkItem = "pause", "asked"
 
-// MissedItem, followed by the cause of a timer, has an empty Pause at the timer's owner. The timer has
+// MissedItem, followed by the cause of a timer without its delay, has a Firing at the timer's owner. The timer has
 // fired before the restore, and the replay had not set it yet when it passed that firing.
 const MissedItem = "missed "
 
+// Firing is stored under RunState with MissedItem.
+type Firing struct {
+	Delay int64 `json:"delay,omitempty"` // in milliseconds
+}
+
+// RequestItem, followed by Call.Request, has a Run whose Unmade counts the caller's unmade calls with that request.
+const RequestItem = "request "
+
+// Request returns a digest of what the service receives, less the headers and the idempotency key.
+func (c *Call) Request() []byte {
+	sum := sha256.Sum256(Encode(&Call{Service: c.Service, Method: c.Method, Path: c.Path, Body: c.Body, Size: c.Size}))
+	return sum[:16]
+}
+
 // Record is a value that this package stores.
-type Record interface{ Call | Decided | Run | Pause }
+type Record interface {
+	Call | Decided | Run | Pause | Firing
+}
 
 // Review is the part of a pending call that decides whether it is held.
 type Review struct {

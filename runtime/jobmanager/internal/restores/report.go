@@ -140,8 +140,8 @@ func (s *Service) Acknowledge(ctx context.Context, job string) (view replayplan.
 		err = s.tryAcknowledge(ctx, h)
 	}
 	if errors.Is(err, errTooEarly) {
-		err = notAcknowledged("job %s still has timers or calls that follow from your decisions, and the calls that they cause must be checked too; nothing was changed\n"+
-			"let the job run until weir jobs %[1]s shows no pending calls, and weir restore-report %[1]s lists none as not made yet; then try again", h.Name)
+		err = notAcknowledged("job %s still has timers, calls or paused runs that can repeat calls from before the restore; nothing was changed\n"+
+			"resume or cancel its paused runs, and let it run until weir jobs %[1]s shows no pending calls, and weir restore-report %[1]s lists none as not made yet", h.Name)
 	}
 	if err != nil {
 		return view, err

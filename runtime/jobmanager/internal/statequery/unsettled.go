@@ -7,12 +7,12 @@ import (
 	"time"
 
 	"github.com/weir-run/weir/functions"
-	"github.com/weir-run/weir/internal/base/tags"
 	"github.com/weir-run/weir/runtime/internal/held"
 	"github.com/weir-run/weir/runtime/internal/identity"
 	"github.com/weir-run/weir/runtime/internal/inputlog"
 	"github.com/weir-run/weir/runtime/internal/stored"
 	"github.com/weir-run/weir/runtime/internal/stored/sentcall"
+	"github.com/weir-run/weir/sdk/workflow"
 )
 
 const (
@@ -23,12 +23,14 @@ const (
 	lateQueueBytes = 64 << 20
 )
 
-var replayedWork = stored.Filter{Kinds: []*stored.Kind{stored.Timer, stored.ServiceCall, stored.DecidedCall, stored.DivergedRun}}
+var replayedWork = stored.Filter{Kinds: []*stored.Kind{
+	stored.Timer, stored.ServiceCall, stored.UnmadeCall, stored.DecidedCall, stored.DivergedRun, stored.Run,
+}}
 
-// followUp collects the work that a replay had to leave for after the result of a held or slow call.
+// followUp collects the work that a replay has left for later.
 type followUp struct {
-	timer    bool  // one that had fired before the restore is set
-	late     bool  // a call, a message or a suspended run follows from such a result
+	due      bool  // a timer that had fired before the restore is set, or a run has failed before a call that it had made
+	late     bool  // a call, a message or a suspended run follows from the result of a held or slow call
 	lastStep int64 // the restore or its last decision, in Unix ms
 }
 
@@ -36,8 +38,8 @@ type followUp struct {
 // before the restore, and so may yet make the calls that the replay has not made.
 func (c *Snapshot) stillRepeats(ctx context.Context) (bool, error) {
 	f := followUp{lastStep: c.Manifest.Report.Time}
-	if err := c.Scan(ctx, replayedWork, f.addGroup); err != nil || f.timer {
-		return f.timer, err
+	if err := c.Scan(ctx, replayedWork, f.addGroup); err != nil || f.due {
+		return f.due, err
 	}
 	if time.Since(time.UnixMilli(f.lastStep+c.Manifest.Report.Rewound)) > lateWorkMargin {
 		return false, nil
@@ -46,44 +48,72 @@ func (c *Snapshot) stillRepeats(ctx context.Context) (bool, error) {
 	return f.late || !whole, err
 }
 
+// source identifies a run, or a timer whatever its delay, which can be random or depend on the clock.
+type source struct {
+	function     functions.TypeName
+	owner, cause string
+}
+
 func (f *followUp) addGroup(group stored.Group) error {
-	type timer struct {
-		function     functions.TypeName
-		owner, cause string // without the delay, which can be random or depend on the clock
-	}
-	timerOf := func(e *stored.Entry, cause []byte) timer {
-		return timer{e.Function, string(e.Owner), string(identity.Without(cause, tags.Delay))}
-	}
-	var set []timer
-	missed := map[timer]bool{}
+	var present []source
+	unrepeated := map[source]bool{}
 	for e := range group {
+		var cause []byte
+		var err error
 		switch e.Kind {
-		case stored.DivergedRun:
-			if cause, ok := bytes.CutPrefix(e.Item, []byte(sentcall.MissedItem)); ok {
-				missed[timerOf(e, cause)] = true
+		case stored.DivergedRun, stored.UnmadeCall:
+			if cause, err = unrepeatedCause(e); cause != nil {
+				unrepeated[source{e.Function, string(e.Owner), string(cause)}] = true
 			}
-		case stored.DecidedCall:
-			d, err := sentcall.Parse[sentcall.Decided](e.Value)
-			if err != nil {
-				return e.Damaged()
+		default:
+			if cause, err = f.add(e); cause != nil {
+				present = append(present, source{e.Function, string(e.Owner), string(cause)})
 			}
-			f.lastStep = max(f.lastStep, d.At)
-		case stored.ServiceCall:
-			review, err := e.Delayed.Review()
-			if err != nil {
-				return e.Damaged()
-			}
-			f.late = f.late || len(review.Earlier) > 0 || identity.TrailIn(e.Delayed.Message.Ext).Late()
-		case stored.Timer:
-			ext := e.Delayed.Message.Ext
-			if step, ok := held.StepIn(ext); ok && step.Number == 0 { // the run is suspended
-				f.late = f.late || identity.TrailIn(ext).Late()
-				continue
-			}
-			f.timer = f.timer || e.Delayed.FiredBefore()
-			set = append(set, timerOf(e, inputlog.AppendCause(nil, &e.Delayed.Entry)))
+		}
+		if err != nil {
+			return e.Damaged()
 		}
 	}
-	f.timer = f.timer || slices.ContainsFunc(set, func(t timer) bool { return missed[t] })
+	f.due = f.due || slices.ContainsFunc(present, func(s source) bool { return unrepeated[s] })
 	return nil
+}
+
+// unrepeatedCause returns the cause of a firing or a call that the replay has not repeated, or nil.
+func unrepeatedCause(e *stored.Entry) ([]byte, error) {
+	if e.Kind == stored.UnmadeCall {
+		call, err := sentcall.Parse[sentcall.Call](e.Value)
+		return call.Cause, err
+	}
+	if cause, found := bytes.CutPrefix(e.Item, []byte(sentcall.MissedItem)); found {
+		return cause, nil
+	}
+	return nil, nil
+}
+
+// add takes a decision or pending work. It returns the cause of a timer or of a failing run, or nil.
+func (f *followUp) add(e *stored.Entry) (cause []byte, _ error) {
+	switch e.Kind {
+	case stored.DecidedCall:
+		d, err := sentcall.Parse[sentcall.Decided](e.Value)
+		f.lastStep = max(f.lastStep, d.At)
+		return nil, err
+	case stored.ServiceCall:
+		review, err := e.Delayed.Review()
+		f.late = f.late || len(review.Earlier) > 0 || identity.TrailIn(e.Delayed.Message.Ext).Late()
+		return nil, err
+	case stored.Run:
+		run, err := workflow.ParseRun(e.Value)
+		if run.Status == workflow.Paused || run.Status == workflow.Running && run.Attempts > 0 {
+			cause = sentcall.RunCause(run.ID)
+		}
+		return cause, err
+	}
+	ext := e.Delayed.Message.Ext
+	if step, ok := held.StepIn(ext); ok && step.Number == 0 { // the run is suspended
+		f.late = f.late || identity.TrailIn(ext).Late()
+		return nil, nil
+	}
+	f.due = f.due || e.Delayed.FiredBefore()
+	cause, _, _ = inputlog.CutDelay(inputlog.AppendCause(nil, &e.Delayed.Entry))
+	return cause, nil
 }

@@ -2,7 +2,6 @@ package callreview
 
 import (
 	"cmp"
-	"encoding/binary"
 	"fmt"
 
 	"github.com/weir-run/weir/functions"
@@ -105,7 +104,34 @@ func (p *Report) addUnmade(name []byte, c sentcall.Call) error {
 		r.value.History = r.value.History.With(c.History...)
 		return r.write(p, &r.value)
 	}
-	return cmp.Or(r.write(p, &c), p.UpdateRun(function, owner, c.Cause, func(run *sentcall.Run) { run.Unmade++ }))
+	_, err = p.countRequest(function, owner, &c, 1)
+	return cmp.Or(err, r.write(p, &c), p.UpdateRun(function, owner, c.Cause, func(run *sentcall.Run) { run.Unmade++ }))
+}
+
+// countRequest changes the number of an address's unmade calls with the request of c, and returns the
+// earlier number.
+func (p *Report) countRequest(function uint16, owner []byte, c *sentcall.Call, change int) (int, error) {
+	r, err := readRecord[sentcall.Run](p, sentcall.RunState, function, owner, append([]byte(sentcall.RequestItem), c.Request()...))
+	switch count := r.value.Unmade + change; {
+	case err != nil || count < 0:
+	case count == 0:
+		err = r.write(p, nil)
+	default:
+		err = r.write(p, &sentcall.Run{Unmade: count})
+	}
+	return r.value.Unmade, err
+}
+
+// Lists reports whether a call is among the unmade ones, or has the request of one. A periodic timer
+// can make the same payment with another idempotency key. Each unmade call stands for one such call.
+func (p *Report) Lists(name []byte, c *sentcall.Call) (bool, error) {
+	function, owner, token, _ := delayed.SplitKey(name)
+	r, err := readRecord[sentcall.Call](p, sentcall.State, function, owner, token)
+	if err != nil || r.entry.Present {
+		return r.entry.Present, err
+	}
+	count, err := p.countRequest(function, owner, c, -1)
+	return count > 0, err
 }
 
 // Take adds to a history what the state and the input log know about a call, and marks it
@@ -114,7 +140,8 @@ func (p *Report) Take(name []byte, history sentcall.History) (sentcall.History, 
 	function, owner, token, _ := delayed.SplitKey(name)
 	r, err := readRecord[sentcall.Call](p, sentcall.State, function, owner, token)
 	if err == nil && r.entry.Present {
-		err = cmp.Or(r.write(p, nil), p.UpdateRun(function, owner, r.value.Cause, func(run *sentcall.Run) { run.Unmade = max(run.Unmade-1, 0) }))
+		_, err = p.countRequest(function, owner, &r.value, -1)
+		err = cmp.Or(err, r.write(p, nil), p.UpdateRun(function, owner, r.value.Cause, func(run *sentcall.Run) { run.Unmade = max(run.Unmade-1, 0) }))
 	}
 	hash := functions.Hash(name)
 	sent, logged := p.sent[hash]
@@ -212,18 +239,19 @@ func (p *Report) WriteMark(function uint16, key []byte, marked bool) error {
 	return r.write(p, nil)
 }
 
-func (p *Report) readMissed(name, cause []byte) (record[sentcall.Pause], error) {
+func (p *Report) readMissed(name, cause []byte) (record[sentcall.Firing], error) {
 	function, owner, _, _ := delayed.SplitKey(name)
-	return readRecord[sentcall.Pause](p, sentcall.RunState, function, owner, append([]byte(sentcall.MissedItem), cause...))
+	return readRecord[sentcall.Firing](p, sentcall.RunState, function, owner, append([]byte(sentcall.MissedItem), cause...))
 }
 
 // NoteMissed stores that a replay has passed the firing of a timer before it has set that timer.
-func (p *Report) NoteMissed(name, cause []byte) error {
+func (p *Report) NoteMissed(name, ext []byte) error {
+	cause, delay, _ := inputlog.CutDelay(ext)
 	r, err := p.readMissed(name, cause)
 	if err != nil || !p.Scope.Report.Open {
 		return err
 	}
-	return r.write(p, &sentcall.Pause{})
+	return r.write(p, &sentcall.Firing{Delay: delay})
 }
 
 // Missed reports whether NoteMissed has stored a timer.
@@ -231,12 +259,10 @@ func (p *Report) Missed(name []byte, timer *delayed.Entry) (bool, error) {
 	if !p.Scope.Report.Exists(p.Scope.Now) {
 		return false, nil
 	}
-	r, err := p.readMissed(name, inputlog.AppendCause(nil, timer))
-	return r.entry.Present, err
+	cause, _, _ := inputlog.CutDelay(inputlog.AppendCause(nil, timer))
+	r, err := p.readMissed(name, cause)
+	return r.entry.Present && inputlog.RepeatsTimer(timer, cause, r.value.Delay), err
 }
-
-// RunCause returns the sentcall.Call.Cause of the calls of a run.
-func RunCause(run uint64) []byte { return binary.LittleEndian.AppendUint64(nil, run) }
 
 // EraOfRun returns the Era of a run's effects, if its inputs have the given one. A run remembers a drop
 // or a held call whichever input wakes it, and may still be on its way to a call that it has made before.
@@ -244,7 +270,7 @@ func (p *Report) EraOfRun(function uint16, key []byte, run uint64, era identity.
 	if !p.Scope.Report.HoldsCalls && p.Scope.Report.Expires == 0 {
 		return era, nil
 	}
-	err := p.UpdateRun(function, key, RunCause(run), func(r *sentcall.Run) {
+	err := p.UpdateRun(function, key, sentcall.RunCause(run), func(r *sentcall.Run) {
 		if r.Dropped || era == identity.Dropped {
 			r.Dropped, era = true, identity.Dropped
 		} else if (r.Held || r.Unmade > 0) && era.Waited() == 0 {
@@ -264,7 +290,7 @@ func (p *Report) EraAfterBackup(function uint16, key []byte, started int64, star
 		return era, nil
 	}
 	isNew := era == s.Era
-	err := p.UpdateRun(function, key, RunCause(0), func(r *sentcall.Run) {
+	err := p.UpdateRun(function, key, sentcall.RunCause(0), func(r *sentcall.Run) {
 		r.Replayed = !isNew || !starts && (r.Replayed || started < s.Report.OriginalGone)
 		if isNew && r.Replayed {
 			era = ""

@@ -12,6 +12,7 @@ import (
 	"github.com/weir-run/weir/runtime/internal/identity"
 	"github.com/weir-run/weir/runtime/internal/inputlog"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/timers"
+	"github.com/weir-run/weir/runtime/taskmanager/internal/workflows"
 	"github.com/weir-run/weir/statestore"
 )
 
@@ -75,7 +76,7 @@ func (x *Executor) noteFired(name []byte, d *timers.Delayed) error {
 		return nil
 	}
 	x.Fired(name, d)
-	if !x.Scope.Report.Skips || identity.IsQuiet(d.Message.Ext) {
+	if !x.Scope.Report.Skips || identity.IsQuiet(d.Message.Ext) || workflows.Resumes(d) {
 		return nil
 	}
 	missed, err := x.Calls.Holds.Missed(name, d)

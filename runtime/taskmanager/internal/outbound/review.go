@@ -68,6 +68,9 @@ func (h *Holds) review(t *ticket, c *call) (isHeld bool, _ error) {
 	if isHeld, err := h.reviewRepeat(t, c); isHeld || err != nil {
 		return isHeld, err
 	}
+	if isHeld, err := h.reviewListed(t, c); isHeld || err != nil {
+		return isHeld, err
+	}
 	firstUse, mayHaveActed := cmp.Or(c.Review.Allowed, c.Made), t.unrecorded || c.Attempts > 0 && !c.Refused
 	if c.Review.Allowed == 0 && len(c.Review.Earlier) > 0 { // the acknowledgement of a report ends only reviewRepeat
 		firstUse, mayHaveActed = c.Review.Earlier[0].At, true
@@ -106,6 +109,26 @@ func (h *Holds) reviewRepeat(t *ticket, c *call) (isHeld bool, _ error) {
 				return false, err
 			}
 		}
+	}
+	return false, h.calls.save(t, c)
+}
+
+// reviewListed holds a call that an acknowledged report lists as no longer made. Replayed work can
+// still make it, as after an event-time timer, or when an operator resumes a run.
+func (h *Holds) reviewListed(t *ticket, c *call) (isHeld bool, _ error) {
+	s := h.Scope
+	if s.Report.Expires <= s.Now || s.Era.In(c.link) || c.onlyReads() || c.Attempts > 0 || c.Review.Restore == h.calls.RestoredAt {
+		return false, nil
+	}
+	listed, err := h.Lists([]byte(t.key), c.describeKept(s.Plan.Job))
+	if !listed || err != nil {
+		return false, err
+	}
+	if err := h.compare(t, c); err != nil {
+		return false, err
+	}
+	if reason := h.attempt(c).ReasonToHold(); reason != "" {
+		return true, h.hold(t, c, reason)
 	}
 	return false, h.calls.save(t, c)
 }
@@ -160,7 +183,7 @@ func (c *call) digest(job *functions.Job, service *functions.Service) []byte {
 // cause identifies the run that has made a call, or its place among the calls of an invocation.
 func (c *call) cause() []byte {
 	if step, ok := held.StepIn(c.link); ok {
-		return callreview.RunCause(step.Run)
+		return sentcall.RunCause(step.Run)
 	}
 	return functions.Ext(c.link, tags.Origin)
 }
