@@ -8,6 +8,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/weir-run/weir/functions"
 	"github.com/weir-run/weir/internal/shared/replayplan"
 	"github.com/weir-run/weir/runtime/runtimetest"
 	"github.com/weir-run/weir/sdk/abi"
@@ -21,6 +22,15 @@ func (r *replayer) restoreWith(output string) (undo string) {
 	view, err := r.Jobs.Restore(r.t.Context(), "job", request)
 	r.ok(view, err)
 	return fmt.Sprint(view.Undo)
+}
+
+// compatibility sets that of the following deployments.
+func (r *replayer) compatibility(release string) {
+	adjust := r.adjust
+	r.adjust = func(job *functions.Job) {
+		adjust(job)
+		job.Compatibility = release
+	}
 }
 
 // installments is a diary in which the first payment's result takes a step that leads to a second payment.
@@ -58,6 +68,7 @@ func TestAReportIsNotAcknowledgedWhileADecisionCanStillRepeatACall(t *testing.T)
 			t.Run(name+" "+output, func(t *testing.T) {
 				deadlineTest(t, func(r *replayer) {
 					r.Modules["installments"] = installments(step)
+					r.compatibility(functions.Release070)
 					r.deploy("installments", 2)
 					r.point = r.keep()
 					r.write("bob", "call")
@@ -78,6 +89,22 @@ func TestAReportIsNotAcknowledgedWhileADecisionCanStillRepeatACall(t *testing.T)
 			})
 		}
 	}
+}
+
+func TestWithoutCompatibilityACallThatIsNotMadeYetIsHeldAfterTheAcknowledgement(t *testing.T) {
+	deadlineTest(t, func(r *replayer) {
+		r.Modules["installments"] = installments(func(c *runtimetest.Call) { c.SendLater("t/diary", c.Key, []byte("t"), 60_000, "") })
+		r.deploy("installments", 2)
+		r.point = r.keep()
+		r.write("bob", "call")
+		time.Sleep(2 * time.Minute)
+		r.undo()
+		r.decide("bob", replayplan.Complete)
+		r.counts("unsettled", r.holds("bob").Unsettled, true)
+		r.ok(r.Jobs.AcknowledgeRestoreReport(r.t.Context(), "job"))
+		time.Sleep(2 * time.Minute)
+		r.holds("bob:forgotten")
+	})
 }
 
 func TestWorkThatCannotRepeatACallDoesNotPreventTheAcknowledgement(t *testing.T) {
@@ -103,6 +130,7 @@ func TestWorkThatCannotRepeatACallDoesNotPreventTheAcknowledgement(t *testing.T)
 					return nil
 				}
 				r.Modules["fixed"] = module
+				r.compatibility(functions.Release070)
 				r.deploy("fixed", 1)
 				r.point = r.keep()
 				r.deploy("good", 1)
@@ -200,27 +228,34 @@ func TestAPayoutThatAnAcknowledgedReportListsIsHeldOnce(t *testing.T) {
 		}
 		return nil
 	}
-	deadlineTest(t, func(r *replayer) {
-		r.Modules["payouts"] = module
-		r.deploy("payouts", 2)
-		r.point = r.keep()
-		r.write("payouts", "tick")
-		r.write("bob", "call")
-		time.Sleep(70 * time.Second)
-		r.undo()
-		r.decide("bob", replayplan.Complete)
-		r.holds("payouts")
-		r.ok(r.Jobs.AcknowledgeRestoreReport(r.t.Context(), "job"))
-		sent := r.requests.Load()
-		r.write("payouts", "now due") // new input is not held
-		time.Sleep(70 * time.Second)
-		r.holds("payouts:different payouts")
-		r.counts("requests", r.requests.Load(), sent+1)
-		r.decide("payouts", replayplan.Complete)
-		r.write("payouts", "due")
-		time.Sleep(70 * time.Second)
-		r.counts("requests after the decision", r.requests.Load(), sent+2)
-	})
+	for _, release := range []string{functions.Release060, functions.Release070} {
+		deadlineTest(t, func(r *replayer) {
+			r.Modules["payouts"] = module
+			r.compatibility(release)
+			r.deploy("payouts", 2)
+			r.point = r.keep()
+			r.write("payouts", "tick")
+			r.write("bob", "call")
+			time.Sleep(70 * time.Second)
+			r.undo()
+			r.decide("bob", replayplan.Complete)
+			r.holds("payouts")
+			r.ok(r.Jobs.AcknowledgeRestoreReport(r.t.Context(), "job"))
+			sent := r.requests.Load()
+			r.write("payouts", "now due") // new input is not held
+			time.Sleep(70 * time.Second)
+			if release == functions.Release060 {
+				r.counts("requests under the earlier rule", r.requests.Load(), sent+2)
+				return
+			}
+			r.holds("payouts:different payouts")
+			r.counts("requests", r.requests.Load(), sent+1)
+			r.decide("payouts", replayplan.Complete)
+			r.write("payouts", "due")
+			time.Sleep(70 * time.Second)
+			r.counts("requests after the decision", r.requests.Load(), sent+2)
+		})
+	}
 }
 
 func TestATimerForAFixedTimeFiresAtItsPlaceAndPublishesOnce(t *testing.T) {

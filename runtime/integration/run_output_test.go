@@ -216,6 +216,7 @@ func TestTheAcknowledgementWaitsForARunThatHasPausedBeforeItsNextCall(t *testing
 			run.Do(guests.Command(abi.RecordRequest, "pay", "/second", time.Now().String()))
 			return guests.Return("")
 		}, fails.Load)
+		r.compatibility(functions.Release070)
 		r.deploy("flow", 2)
 		r.point = r.keep()
 		r.write("bob", "flow")

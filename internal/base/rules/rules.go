@@ -84,6 +84,10 @@ var (
 	ReplaysKeepExpiry = since("0.7.0",
 		"a TTL that replayed input sets counts from when the job first processed that input, and a job with a TTL holds requests during every replay",
 		"such a TTL starts again, so an expired login code can be valid again after a restore")
+	AcknowledgementGuardsCalls = since("0.7.0",
+		"a restore's report cannot be acknowledged while it lists a call as not made yet, "+
+			"and afterwards a timer's call is held if it has the path and body of one that is listed as no longer made",
+		"the report can be acknowledged, and a later call is held only if it has the idempotency key of a listed one, so it can pay twice")
 	RetriesRespectKeyMemory = since("0.7.0",
 		"a service call that may have taken effect is held instead of being sent again after the service's remembersKeys",
 		"such a call is sent again, and can pay twice")

@@ -175,7 +175,8 @@ func shopOperations() []operation {
 		{name: "decisions", percent: 85, needs: []string{"undos"}, times: [2]int{2, 6}, do: whenIdle((*world).decideSome), paths: []string{
 			"decided: send", "decided: complete", "decided: drop", "held as different", "held as unknown", "held as forgotten", "payment sent by an operator"}},
 		{name: "reservations", percent: 35, needs: []string{"undos"}, excludes: []string{"noKeptInput", "paymentDeadlines"}, times: [2]int{2, 6},
-			do: whenIdle((*world).decideAndAcknowledge), paths: []string{"undo acknowledged", "payment not made yet"}},
+			prepare: func(p *plan, _ *rand.Rand) { p.compatibility = functions.Release070 },
+			do:      whenIdle((*world).decideAndAcknowledge), paths: []string{"undo acknowledged", "payment not made yet"}},
 		{name: "rewinds", percent: 35, needs: shopOnly, times: [2]int{1, 3}, do: whenIdle((*world).rewindShop), paths: []string{"purchase read again", "new offsets acknowledged"}},
 		{name: "backups", percent: 50, needs: shopOnly, times: [2]int{1, 6}, do: (*world).backUp, paths: []string{"backup"}},
 		{name: "clusterLoss", percent: 50, needs: []string{"backups"}, judge: (*world).loseCluster, paths: []string{"restored backup", "backup holds calls"}},

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/weir-run/weir/functions"
+	"github.com/weir-run/weir/internal/base/rules"
 	"github.com/weir-run/weir/internal/shared/replayplan"
 	"github.com/weir-run/weir/runtime/internal/loading"
 	"github.com/weir-run/weir/runtime/internal/stored"
@@ -192,7 +193,7 @@ func acknowledge(ctx context.Context, h *master.Handle, c *snapshots.Snapshot) e
 			return notAcknowledged("job %s has %d held call(s); nothing was changed\n"+
 				"send, complete or drop them first; see weir calls list %[1]s", h.Name, calls.TotalHeld)
 		}
-		if calls.Unsettled && calls.TotalUnmade > 0 { // nothing would hold them
+		if calls.Unsettled && calls.TotalUnmade > 0 && rules.AcknowledgementGuardsCalls.In(c.Job) {
 			return errTooEarly
 		}
 		if err := checkTimers(ctx, c); err != nil {

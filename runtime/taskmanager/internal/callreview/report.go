@@ -5,6 +5,7 @@ import (
 	"fmt"
 
 	"github.com/weir-run/weir/functions"
+	"github.com/weir-run/weir/internal/base/rules"
 	"github.com/weir-run/weir/runtime/internal/delayed"
 	"github.com/weir-run/weir/runtime/internal/identity"
 	"github.com/weir-run/weir/runtime/internal/inputlog"
@@ -127,7 +128,7 @@ func (p *Report) countRequest(function uint16, owner []byte, c *sentcall.Call, c
 func (p *Report) Lists(name []byte, c *sentcall.Call) (bool, error) {
 	function, owner, token, _ := delayed.SplitKey(name)
 	r, err := readRecord[sentcall.Call](p, sentcall.State, function, owner, token)
-	if err != nil || r.entry.Present {
+	if err != nil || r.entry.Present || !rules.AcknowledgementGuardsCalls.In(p.Scope.Plan.Job) {
 		return r.entry.Present, err
 	}
 	count, err := p.countRequest(function, owner, c, -1)
