@@ -20,15 +20,17 @@ const (
 // In a run that is [Run.Positional], the position of a request, call or send replaces its step number
 // in its key and seed. A position is a hash of the command and of its ordinal among the run's identical
 // ones. So it stays the same if the run starts again with other steps, or makes them in another order.
+// The position of a sleep is its ordinal among the run's sleeps, because its duration can depend on the clock.
 type Tallies struct {
 	runs map[uint64]*tally // by Run.ID
 	size int
 }
 
 type tally struct {
-	steps []uint64 // the position of each step from 1, or 0
-	used  map[uint64]bool
-	next  map[uint64]uint64 // by the position of a repeated command's first use: all lower ordinals are used
+	steps  []uint64 // the position of each step from 1, or 0
+	sleeps uint64
+	used   map[uint64]bool
+	next   map[uint64]uint64 // by the position of a repeated command's first use: all lower ordinals are used
 }
 
 // take removes and returns the tally of a run, or nil.
@@ -57,21 +59,9 @@ func (all *Tallies) put(run uint64, t *tally) {
 
 // assignPositions sets the positions of a turn's commands.
 func (m *Machine) assignPositions(commands []abi.Record, recorded []Command) error {
-	if m.Tallies == nil {
-		m.Tallies = new(Tallies)
-	}
-	t := m.Tallies.take(m.Run.ID)
-	if t == nil || len(t.steps) != int(m.Run.Steps) { // its last turn was not committed
-		journal, err := ReadJournal(&m.Run, m.Host.Get)
-		if err != nil {
-			return err
-		}
-		t = &tally{used: map[uint64]bool{}, next: map[uint64]uint64{}}
-		for _, e := range journal {
-			for i := range e.Commands {
-				t.add(&e.Commands[i])
-			}
-		}
+	t, err := m.takeTally(func(steps uint32) bool { return steps == m.Run.Steps }) // it has more if its last turn was not committed
+	if err != nil {
+		return err
 	}
 	for i := range commands {
 		if c := &commands[i]; isEnd(c.Kind) {
@@ -85,8 +75,43 @@ func (m *Machine) assignPositions(commands []abi.Record, recorded []Command) err
 	return nil
 }
 
+// takeTally returns the run's cached tally if its number of steps fits, and otherwise reads the journal.
+func (m *Machine) takeTally(fits func(steps uint32) bool) (*tally, error) {
+	if m.Tallies == nil {
+		m.Tallies = new(Tallies)
+	}
+	if t := m.Tallies.take(m.Run.ID); t != nil && fits(uint32(len(t.steps))) {
+		return t, nil
+	}
+	journal, err := ReadJournal(&m.Run, m.Host.Get)
+	t := &tally{used: map[uint64]bool{}, next: map[uint64]uint64{}}
+	for _, e := range journal {
+		for i := range e.Commands {
+			t.add(&e.Commands[i])
+		}
+	}
+	return t, err
+}
+
+// Position identifies a request, call, send or sleep even if the run starts again with other steps; see
+// [Tallies]. It is 0 for other steps, and in a run that is not [Run.Positional]. A [Host] may call it.
+func (m *Machine) Position(step uint32) uint64 {
+	if !m.Run.Positional || step == 0 || step > m.Run.Steps+1 {
+		return 0
+	}
+	t, err := m.takeTally(func(steps uint32) bool { return steps >= step })
+	if err != nil || int(step) > len(t.steps) { // the next replay reports a damaged journal
+		return 0
+	}
+	m.Tallies.put(m.Run.ID, t)
+	return t.steps[step-1]
+}
+
 func (t *tally) add(c *Command) {
-	if isStep(c.Kind) {
+	if c.Kind == abi.RecordSleep && c.Flags&(abi.FlagMarker|abi.FlagEndless) == 0 {
+		t.sleeps++
+		t.steps = append(t.steps, t.sleeps)
+	} else if isStep(c.Kind) {
 		t.steps, t.used[c.position] = append(t.steps, c.position), true
 	}
 }

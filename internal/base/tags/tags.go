@@ -64,14 +64,15 @@ const (
 // Tags of workflows. Neither guests nor clients can set them. A return address is u64 run, u32 step,
 // u16 function, key.
 const (
-	Caller   = 61 // a step's call: its return address
-	Step     = 62 // a step's result: u64 run, u32 step, u16 status, u8 flags
-	Cancel   = 63 // the return address of a cancelled step that waits for the receiving run
-	NewRun   = 64 // empty: the call must not join an existing run
-	Seed     = 65 // the ID and the random seed of the run that the message starts, and the doubts of its parent
-	Repair   = 80 // a request from the JobManager: a workflow.Repair as JSON
-	Repeat   = 81 // a child or a request that may be in progress from before a repair; u8 1 if the child's input differs
-	Schedule = 82 // a firing whose run must not overlap another: the key of that run
-	Code     = 83 // the start of a child: the u64 ID of its code, and u8 1 if an operator has accepted that code after a rollback
-	Writer   = 99 // a value for a run: the u64 runcode.Writer of the module that wrote it; the run's event keeps it
+	Caller   = 61  // a step's call: its return address
+	Step     = 62  // a step's result: u64 run, u32 step, u16 status, u8 flags
+	Cancel   = 63  // the return address of a cancelled step that waits for the receiving run
+	NewRun   = 64  // empty: the call must not join an existing run
+	Seed     = 65  // the ID and the random seed of the run that the message starts, and the doubts of its parent
+	Repair   = 80  // a request from the JobManager: a workflow.Repair as JSON
+	Repeat   = 81  // a child or a request that may be in progress from before a repair; u8 1 if the child's input differs
+	Schedule = 82  // a firing whose run must not overlap another: the key of that run
+	Code     = 83  // the start of a child: the u64 ID of its code, and u8 1 if an operator has accepted that code after a rollback
+	Writer   = 99  // a value for a run: the u64 runcode.Writer of the module that wrote it; the run's event keeps it
+	Sleep    = 100 // the timer of a sleep in a job that keeps its input: u64 run, u64 workflow.Machine.Position
 )

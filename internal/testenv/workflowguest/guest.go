@@ -145,6 +145,27 @@ func (r *Run) Await(steps ...uint32) abi.Record {
 	}
 }
 
+// Next is Await, but consumes the result, as for the step of a Handle.
+func (r *Run) Next(steps ...uint32) abi.Record {
+	result := r.Await(steps...)
+	delete(r.results, result.Step)
+	return result
+}
+
+// Handle returns the step of a handler, which gets every signal with a name, or every update with abi.UpdatePrefix.
+func Handle(name string) abi.Record {
+	return abi.Record{Kind: abi.RecordWait, Name: []byte(name), Flags: abi.FlagEndless}
+}
+
+// Answer ends an update, with an error or without.
+func (r *Run) Answer(update abi.Record, fails bool) {
+	answer := abi.Record{Kind: abi.RecordAnswer, Time: update.Arrival()}
+	if fails {
+		answer.Flags = abi.FlagFailed
+	}
+	r.Write(answer)
+}
+
 // Command returns a command with a target.
 func Command(kind abi.RecordKind, name, key, value string) abi.Record {
 	c := abi.Record{Kind: kind, Name: []byte(name), Key: []byte(key), Value: []byte(value)}

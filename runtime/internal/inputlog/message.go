@@ -1,13 +1,9 @@
 package inputlog
 
 import (
-	"bytes"
-
 	"github.com/weir-run/weir/functions"
 	"github.com/weir-run/weir/internal/base/tags"
 	"github.com/weir-run/weir/router"
-	"github.com/weir-run/weir/runtime/internal/delayed"
-	"github.com/weir-run/weir/runtime/internal/identity"
 	"github.com/weir-run/weir/sdk/abi"
 )
 
@@ -111,50 +107,4 @@ func Acknowledged(m *functions.Message) bool {
 	b := functions.Ext(m.Ext, tags.Replayed)
 	first, _ := AnswerIn(m.Ext)
 	return len(b) == 9 && b[8] == 0 && !first.Refusal
-}
-
-// AppendDelay adds what lets a replay recognize a timer to its extensions.
-func AppendDelay(ext []byte, millis int64) []byte {
-	var b [8]byte
-	return functions.AppendExt(ext, tags.Delay, le.AppendUint64(b[:0], uint64(millis)))
-}
-
-// SetTimer makes e the firing of a timer, which has the key name in the state.
-func (e *Entry) SetTimer(name []byte, d *delayed.Entry) {
-	e.Kind, e.Flags, e.Source = Timer, 0, nil
-	e.Message = functions.Message{Target: d.Message.Sender, Key: d.Message.SenderKey, Value: name, Time: d.Due, Ext: AppendCause(e.Message.Ext[:0], d)}
-}
-
-// AppendCause appends the extensions of the entry for a timer.
-func AppendCause(ext []byte, d *delayed.Entry) []byte {
-	for tag, value := range functions.Exts(d.Message.Ext) {
-		if tag == tags.Origin || tag == tags.Step || tag == tags.Delay {
-			ext = functions.AppendExt(ext, tag, value)
-		}
-	}
-	return ext
-}
-
-// IsTimer reports whether d is the timer of e: the restored one, or one that repeats it.
-func (e *Entry) IsTimer(d *delayed.Entry) bool {
-	cause, delay, found := CutDelay(e.Message.Ext)
-	if !found {
-		return d.Due == e.Message.Time && bytes.Equal(AppendCause(nil, d), cause)
-	}
-	return RepeatsTimer(d, cause, delay)
-}
-
-// CutDelay splits the result of AppendCause.
-func CutDelay(ext []byte) (cause []byte, delay int64, found bool) {
-	if b := functions.Ext(ext, tags.Delay); len(b) == 8 {
-		return identity.Without(ext, tags.Delay), int64(le.Uint64(b)), true
-	}
-	return ext, 0, false
-}
-
-// RepeatsTimer reports whether d has the cause of a timer that has fired, and either its delay or the
-// shortest. A timer for a fixed time has that in a replay, because its time has passed.
-func RepeatsTimer(d *delayed.Entry, cause []byte, delay int64) bool {
-	own, ownDelay, found := CutDelay(AppendCause(nil, d))
-	return found && bytes.Equal(own, cause) && (ownDelay == delay || ownDelay <= 1)
 }

@@ -58,15 +58,17 @@ func (f *followUp) addGroup(group stored.Group) error {
 	var present []source
 	unrepeated := map[source]bool{}
 	for e := range group {
-		var cause []byte
 		var err error
 		switch e.Kind {
 		case stored.DivergedRun, stored.UnmadeCall:
-			if cause, err = unrepeatedCause(e); cause != nil {
+			var cause []byte
+			if cause, err = unrepeatedCause(e); len(cause) > 0 {
 				unrepeated[source{e.Function, string(e.Owner), string(cause)}] = true
 			}
 		default:
-			if cause, err = f.add(e); cause != nil {
+			var causes [][]byte
+			causes, err = f.add(e)
+			for _, cause := range causes {
 				present = append(present, source{e.Function, string(e.Owner), string(cause)})
 			}
 		}
@@ -90,8 +92,8 @@ func unrepeatedCause(e *stored.Entry) ([]byte, error) {
 	return nil, nil
 }
 
-// add takes a decision or pending work. It returns the cause of a timer or of a failing run, or nil.
-func (f *followUp) add(e *stored.Entry) (cause []byte, _ error) {
+// add takes a decision or pending work. It returns the causes of a timer or of a failing run.
+func (f *followUp) add(e *stored.Entry) (causes [][]byte, _ error) {
 	switch e.Kind {
 	case stored.DecidedCall:
 		d, err := sentcall.Parse[sentcall.Decided](e.Value)
@@ -104,9 +106,9 @@ func (f *followUp) add(e *stored.Entry) (cause []byte, _ error) {
 	case stored.Run:
 		run, err := workflow.ParseRun(e.Value)
 		if run.Status == workflow.Paused || run.Status == workflow.Running && run.Attempts > 0 {
-			cause = sentcall.RunCause(run.ID)
+			causes = append(causes, sentcall.RunCause(run.ID))
 		}
-		return cause, err
+		return causes, err
 	}
 	ext := e.Delayed.Message.Ext
 	if step, ok := held.StepIn(ext); ok && step.Number == 0 { // the run is suspended
@@ -114,6 +116,5 @@ func (f *followUp) add(e *stored.Entry) (cause []byte, _ error) {
 		return nil, nil
 	}
 	f.due = f.due || e.Delayed.FiredBefore()
-	cause, _, _ = inputlog.CutDelay(inputlog.AppendCause(nil, &e.Delayed.Entry))
-	return cause, nil
+	return inputlog.Causes(&e.Delayed.Entry), nil
 }

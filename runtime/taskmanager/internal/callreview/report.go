@@ -246,12 +246,12 @@ func (p *Report) readMissed(name, cause []byte) (record[sentcall.Firing], error)
 }
 
 // NoteMissed stores that a replay has passed the firing of a timer before it has set that timer.
-func (p *Report) NoteMissed(name, ext []byte) error {
-	cause, delay, _ := inputlog.CutDelay(ext)
-	r, err := p.readMissed(name, cause)
+func (p *Report) NoteMissed(firing *inputlog.Entry) error {
+	r, err := p.readMissed(firing.Message.Value, firing.Cause())
 	if err != nil || !p.Scope.Report.Open {
 		return err
 	}
+	delay, _ := inputlog.DelayIn(firing.Message.Ext)
 	return r.write(p, &sentcall.Firing{Delay: delay})
 }
 
@@ -260,9 +260,12 @@ func (p *Report) Missed(name []byte, timer *delayed.Entry) (bool, error) {
 	if !p.Scope.Report.Exists(p.Scope.Now) {
 		return false, nil
 	}
-	cause, _, _ := inputlog.CutDelay(inputlog.AppendCause(nil, timer))
-	r, err := p.readMissed(name, cause)
-	return r.entry.Present && inputlog.RepeatsTimer(timer, cause, r.value.Delay), err
+	for _, cause := range inputlog.Causes(timer) {
+		if r, err := p.readMissed(name, cause); err != nil || r.entry.Present {
+			return inputlog.RepeatsDelay(timer, r.value.Delay), err
+		}
+	}
+	return false, nil
 }
 
 // EraOfRun returns the Era of a run's effects, if its inputs have the given one. A run remembers a drop

@@ -19,24 +19,14 @@ import (
 // FireAgain fires the timer of an entry of the input log, if the replay has set it too. Its message
 // gets the extensions marks. If it must wait for a held call, it only becomes due.
 func (x *Executor) FireAgain(e *inputlog.Entry, marks []byte) (fired bool, _ error) {
-	name := e.Message.Value
-	if origin := functions.Ext(e.Message.Ext, tags.Origin); origin != nil && delayed.NumberIn(name) != 0 { // its number can differ
-		if err := x.indexUnnamed(); err != nil {
-			return false, err
-		}
-		if now, known := x.effects.Unnamed[string(origin)]; known {
-			name = []byte(now)
-			delete(x.effects.Unnamed, string(origin))
-		}
-	}
-	entries := []statestore.Entry{{Group: x.Scope.GroupOf(e.Message.Key), State: functions.DelayedState, Hash: functions.Hash(name), Key: name}}
-	if err := x.State.Read(x.Scope.Now, entries); err != nil {
+	var d timers.Delayed
+	entries, err := x.findTimer(e, &d)
+	if err != nil {
 		return false, err
 	}
-	var d timers.Delayed
-	if !entries[0].Present || d.Parse(name, entries[0].Value) != nil || !e.IsTimer(&d) { // Fire reports damage
+	if len(entries) == 0 {
 		if (identity.IsQuiet(marks) || x.Scope.Report.HoldsCalls) && functions.Ext(e.Message.Ext, tags.Delay) != nil {
-			if err := x.Calls.Holds.NoteMissed(name, e.Message.Ext); err != nil {
+			if err := x.Calls.Holds.NoteMissed(e); err != nil {
 				return false, err
 			}
 			x.Scope.Changed()
@@ -67,6 +57,40 @@ func (x *Executor) FireAgain(e *inputlog.Entry, marks []byte) (fired bool, _ err
 	x.sendDelayed(&d)
 	entries[0].Present, entries[0].Value = false, nil
 	return true, x.State.Write(entries)
+}
+
+// findTimer reads the timer of a firing into d, and returns its entry or none.
+func (x *Executor) findTimer(e *inputlog.Entry, d *timers.Delayed) ([]statestore.Entry, error) {
+	m, name := &e.Message, e.Message.Value
+	if origin := functions.Ext(m.Ext, tags.Origin); origin != nil && delayed.NumberIn(name) != 0 { // its number can differ
+		if err := x.indexUnnamed(); err != nil {
+			return nil, err
+		}
+		if now, known := x.effects.Unnamed[string(origin)]; known {
+			name = []byte(now)
+			delete(x.effects.Unnamed, string(origin))
+		}
+	}
+	among := func(names ...[]byte) (entries []statestore.Entry, _ error) {
+		for _, name := range names {
+			entries = append(entries, statestore.Entry{Group: x.Scope.GroupOf(m.Key), State: functions.DelayedState, Hash: functions.Hash(name), Key: name})
+		}
+		err := x.State.Read(x.Scope.Now, entries)
+		for i := 0; i < len(entries) && err == nil; i++ {
+			if found := &entries[i]; found.Present && d.Parse(found.Key, found.Value) == nil && e.IsTimer(d) { // Fire reports damage
+				return entries[i : i+1], nil
+			}
+		}
+		return nil, err
+	}
+	if entries, err := among(name); len(entries) > 0 || err != nil || !e.IsSleep() {
+		return entries, err
+	}
+	sleeps, err := x.workflowDriver().Sleeps(m.Target, m.Key)
+	if len(sleeps) == 0 || err != nil {
+		return nil, err
+	}
+	return among(sleeps...)
 }
 
 // noteFired keeps a firing. If a replay has passed the timer's place while it waited for a service call,

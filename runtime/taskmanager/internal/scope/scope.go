@@ -37,13 +37,13 @@ type Scope struct {
 	LastRestore  uint64 // Manifest.Restored
 	Provisional  bool   // the job may have no checkpoint yet, so a failure may delete it with its Secret
 
-	Restored   bool                     // messages may have tags.Quiet
-	Repeats    bool                     // the attempt starts from a restore point, whose pending work gets that tag
-	Unfinished map[string]bool          // see inputlog.Replay
-	Completed  map[string]bool          // likewise
-	Stops      map[uint64]inputlog.Stop // those in Unfinished, by run ID
-	Era        identity.Era             // of new input; empty unless a restore holds calls
-	Answers    inputlog.Answers         // see inputlog.Replay.Answered
+	Restored   bool                               // messages may have tags.Quiet
+	Repeats    bool                               // the attempt starts from a restore point, whose pending work gets that tag
+	Unfinished map[string]bool                    // see inputlog.Replay
+	Completed  map[string]bool                    // likewise
+	Stops      map[inputlog.Subject]inputlog.Stop // those in Unfinished, by run ID
+	Era        identity.Era                       // of new input; empty unless a restore holds calls
+	Answers    inputlog.Answers                   // see inputlog.Replay.Answered
 
 	FlatMaps  atomic.Bool // the job may move to an older release, so wire.FeaturePagedMaps is off
 	PagedMaps bool        // the task has used that feature

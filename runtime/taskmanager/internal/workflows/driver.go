@@ -48,6 +48,7 @@ type Driver struct {
 	effects *effects.Applier
 	guest   *guest.Runner
 	inputs  batch.Batch         // the messages that Take has taken
+	part    batch.Batch         // some of them
 	input   batch.Batch         // a single one
 	call    guest.Call          // the activations
 	code    *checkpoint.RunCode // that call goes to; nil for the current module
@@ -107,7 +108,7 @@ func (d *Driver) runBatch(module int, b *batch.Batch) error {
 			r.message.Ext = d.Scope.CatchUp.Inherit(r.message.Ext, b.Messages[at].Ext)
 		}
 		if d.Scope.Secret != nil {
-			if err := cmp.Or(r.inheritQuiet(b, &b.Groups[i]), r.inheritEra(b, &b.Groups[i])); err != nil {
+			if err := cmp.Or(r.publishOnWaking(b, &b.Groups[i]), r.inheritEra(b, &b.Groups[i])); err != nil {
 				return err
 			}
 		}
@@ -188,7 +189,7 @@ func (d *Driver) load(b *batch.Batch) error {
 		if err := r.machine.Load(); err != nil {
 			return fmt.Errorf("workflow %s, key %.255q: %w", r.function.Name, r.message.Key, err)
 		}
-		r.stopped, r.passed = inputlog.Stop{}, inputlog.Stop{}
+		r.stopped, r.passed, r.turn = inputlog.Stop{}, inputlog.Stop{}, turn{}
 		r.stopped = r.stop()
 		r.applyRules()
 		r.finished, r.dryRun, r.unmoved = r.machine.Run.Status.Finished(), true, nil

@@ -1,6 +1,8 @@
 package workflows
 
 import (
+	"slices"
+
 	"github.com/weir-run/weir/functions"
 	"github.com/weir-run/weir/internal/base/tags"
 	"github.com/weir-run/weir/runtime/internal/identity"
@@ -12,35 +14,28 @@ import (
 	"github.com/weir-run/weir/statestore"
 )
 
-// This file decides whether a run's output repeats earlier output; see tags.Quiet. A batch of replayed
-// input does, until the run handles a new signal or passes the place at which it had failed.
+// This file decides whether a run's output repeats earlier output; see tags.Quiet. The turns that a
+// replayed message causes do, until the run handles a new signal or passes a place at which it had failed.
 
-// inheritQuiet gives the cause of a run's effects tags.Quiet if all its inputs in a batch have that. Any
-// of them may cause the output, and so may those that arrive before a suspended run continues.
-func (r *run) inheritQuiet(b *batch.Batch, g *batch.Group) error {
-	var repeated, isNew bool
-	for at := g.First; at >= 0; at = b.Next[at] {
-		if ext := b.Messages[at].Ext; identity.IsQuiet(ext) {
-			repeated = true
-		} else if !onlyReads(string(abi.PseudoHeader(ext, abi.HeaderHandler))) {
-			isNew = true
-		}
-	}
-	if quiet := repeated && !isNew; quiet != identity.IsQuiet(r.message.Ext) {
-		r.message.Ext = identity.Without(r.message.Ext, tags.Quiet)
-		if quiet {
-			r.message.Ext = functions.AppendExt(r.message.Ext, tags.Quiet, nil)
-		}
-	}
-	if head := &r.machine.Run; isNew && r.driver.Scope.Restored && head.Status == workflow.Running && (head.Suspended() || head.Attempts > 0) {
-		return r.publishOnWaking()
-	}
-	return nil
+// mixesQuiet reports whether a run may have a replayed message and another one in a batch. Those must
+// run apart, because a turn takes tags.Quiet from the run's last message.
+func mixesQuiet(b *batch.Batch) bool {
+	return b.NumGroups < b.Len && slices.ContainsFunc(b.Messages[:b.Len], func(m functions.Message) bool { return identity.IsQuiet(m.Ext) })
 }
 
-// publishOnWaking removes tags.Quiet from the timer that ends the run's suspension.
-func (r *run) publishOnWaking() error {
-	d := r.driver
+// publishOnWaking removes tags.Quiet from the timer that ends the run's suspension, if the run gets new input.
+func (r *run) publishOnWaking(b *batch.Batch, g *batch.Group) error {
+	d, head, isNew := r.driver, &r.machine.Run, false
+	if !d.Scope.Restored || head.Status != workflow.Running || !head.Suspended() && head.Attempts == 0 {
+		return nil
+	}
+	for at := g.First; at >= 0; at = b.Next[at] {
+		ext := b.Messages[at].Ext
+		isNew = isNew || !identity.IsQuiet(ext) && !onlyReads(string(abi.PseudoHeader(ext, abi.HeaderHandler)))
+	}
+	if !isNew {
+		return nil
+	}
 	entries := []statestore.Entry{d.Timers.Cancel(r.group, r.message.Target, r.message.Key, timerToken(0))}
 	if err := d.State.Read(d.Scope.Now, entries); err != nil || !entries[0].Present {
 		return err
@@ -61,23 +56,33 @@ func (r *run) publish() {
 	}
 }
 
-// markNew marks the extensions of a new signal or update, which may wait in the inbox until replayed
-// input lets the run handle it. For a further restore, it is unfinished until then.
-func (r *run) markNew(ext []byte, m *functions.Message) []byte {
+// mark adds the identity of a signal or an update to its extensions. A new one may wait in the inbox
+// until replayed input lets the run handle it. For a further restore, it is unfinished until then.
+func (r *run) mark(ext []byte, m *functions.Message) []byte {
 	s := r.driver.Scope
-	isNew := s.Report.Skips && !identity.IsQuiet(m.Ext) || s.Era != "" && s.Era.In(m.Ext)
-	if !isNew || !s.Report.Open {
-		return ext
+	if s.Report.Open && (s.Report.Skips && !identity.IsQuiet(m.Ext) || s.Era != "" && s.Era.In(m.Ext)) {
+		id := identity.Of(m)
+		r.driver.Output.Input.NoteID(id[:], inputlog.Unfinished)
+		return id.Append(identity.EraAfter(s.Report.Time).Append(ext))
 	}
-	id := identity.Of(m)
-	r.driver.Output.Input.NoteID(id[:], inputlog.Unfinished)
-	return id.Append(identity.EraAfter(s.Report.Time).Append(ext))
+	if s.Plan.Job.RestorePoints.KeepInput && identity.Known(m) {
+		return identity.Of(m).Append(ext)
+	}
+	return ext
+}
+
+// turn is the turn whose commands a run is applying.
+type turn struct {
+	entry  []byte        // in the journal
+	before uint32        // the run's steps
+	update inputlog.Stop // where an update had failed in it, or zero
 }
 
 // beginTurn takes the journal entry of a turn, before its commands are applied.
 func (r *run) beginTurn(entry []byte) {
 	s, head := r.driver.Scope, &r.machine.Run
-	if stop, found := s.Stops[head.ID]; found && !stop.Ended && head.Steps >= stop.Steps {
+	r.turn = turn{entry: entry, before: head.Steps}
+	if stop, found := s.Stops[inputlog.Subject{Run: head.ID}]; found && !stop.Ended && head.Steps >= stop.Steps {
 		r.pass(stop)
 	}
 	if s.Report.Time == 0 {
@@ -90,11 +95,50 @@ func (r *run) beginTurn(entry []byte) {
 			r.publish()
 		}
 	}
+	if len(s.Stops) > 0 {
+		if id, known := r.turnOf(&e.Event); known {
+			r.turn.update = s.Stops[id]
+		}
+	}
+}
+
+// turnOf identifies a turn by its signal or update, or by the step whose result it handles.
+func (r *run) turnOf(event *abi.Record) (_ inputlog.Subject, known bool) {
+	run := r.machine.Run.ID
+	if origin := functions.Ext(event.Ext, tags.Origin); origin != nil {
+		return inputlog.Subject{Run: run, Turn: functions.Hash(origin)}, true
+	}
+	position := r.machine.Position(event.Step)
+	return inputlog.Subject{Run: run, Turn: position}, position != 0
+}
+
+// endUpdate takes the result of an update. If its handler has failed, it logs where, for a later restore.
+func (r *run) endUpdate(update int64, result *abi.Record) {
+	d, failedBefore := r.driver, r.turn.update
+	r.turn.update = inputlog.Stop{}
+	if result.Flags&abi.FlagFailed == 0 {
+		if failedBefore.Turn != 0 {
+			r.pass(failedBefore)
+		}
+		return
+	}
+	if !d.Scope.Plan.Job.RestorePoints.KeepInput || identity.IsQuiet(r.message.Ext) {
+		return
+	}
+	e, _ := workflow.ParseEntry(r.turn.entry) // there is none if the run refuses the update before any turn
+	if slices.ContainsFunc(e.Commands, func(c workflow.Command) bool { return c.Kind == abi.RecordAnswer && c.Time == update }) {
+		if id, known := r.turnOf(&e.Event); known {
+			d.Output.Input.NoteStop(inputlog.Stop{Subject: id, Steps: r.machine.Run.Steps - r.turn.before}, inputlog.Unfinished)
+		}
+	}
 }
 
 // reach takes a step that the run makes, or math.MaxUint32 if it has completed.
 func (r *run) reach(step uint32) {
-	if stop, found := r.driver.Scope.Stops[r.machine.Run.ID]; found && step > stop.Steps {
+	if stop, found := r.driver.Scope.Stops[inputlog.Subject{Run: r.machine.Run.ID}]; found && step > stop.Steps {
+		r.pass(stop)
+	}
+	if stop := r.turn.update; stop.Turn != 0 && step > r.turn.before+stop.Steps {
 		r.pass(stop)
 	}
 }
@@ -113,7 +157,7 @@ func (r *run) stop() inputlog.Stop {
 	case head.Status == workflow.Cancelled:
 		return r.stopped
 	case head.Status == workflow.Failed, head.Status == workflow.Paused, head.Status == workflow.Running && head.Attempts > 0:
-		return inputlog.Stop{Run: head.ID, Steps: head.Steps, Ended: head.Status == workflow.Failed}
+		return inputlog.Stop{Subject: inputlog.Subject{Run: head.ID}, Steps: head.Steps, Ended: head.Status == workflow.Failed}
 	}
 	return inputlog.Stop{}
 }

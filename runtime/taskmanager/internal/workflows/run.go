@@ -51,6 +51,7 @@ type run struct {
 	dryRun    bool                   // this batch has no input but dry runs of repairs
 	stopped   inputlog.Stop          // before this batch
 	passed    inputlog.Stop          // in this batch
+	turn      turn                   // the last one in this batch
 	unmoved   error                  // why a resume in this batch has left the run on its code
 }
 
@@ -214,6 +215,9 @@ func (r *run) SetTimer(run uint64, step uint32, due int64) {
 		d.ext = identity.Inherit(inputlog.AppendDelay(d.ext, due-d.Scope.Now), m.Ext)
 	default:
 		d.ext = identity.InheritEra(inputlog.AppendDelay(d.ext, due-d.Scope.Now), m.Ext)
+		if d.Scope.Plan.Job.RestorePoints.KeepInput {
+			d.ext = inputlog.AppendSleep(d.ext, run, r.machine.Position(step))
+		}
 	}
 	d.ext = d.effects.AppendTrail(d.ext, m, m.Key, true)
 	now := max(d.Scope.Now, r.machine.Run.Updated)
@@ -240,6 +244,21 @@ func Resumes(d *timers.Delayed) bool {
 		return result.Step == 0
 	}
 	return d.IsTimer() && held.Caller(&d.Message) != nil
+}
+
+// Sleeps returns the names of the timers that a key's run waits for.
+func (d *Driver) Sleeps(function uint16, key []byte) (names [][]byte, _ error) {
+	if all := d.Scope.Plan.Functions; int(function) >= len(all) || !all[function].HasRuns {
+		return nil, nil
+	}
+	head, err := d.readHead(function, key)
+	for _, p := range head.Open {
+		if p.Kind == abi.RecordSleep {
+			timer := timers.Delayed{Message: functions.Message{Sender: function, SenderKey: key}, Token: timerToken(p.Step)}
+			names = append(names, timer.AppendKey(nil))
+		}
+	}
+	return names, err
 }
 
 func (r *run) CancelTimer(step uint32) {

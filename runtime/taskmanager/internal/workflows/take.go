@@ -38,13 +38,37 @@ func (d *Driver) Take(module int, b *batch.Batch) error {
 		d.Tracer.Begin(&d.inputs)
 		defer d.Tracer.End()
 	}
-	if !rehearses && !d.Capture.Wants(&d.inputs, d.Scope.Steady) {
-		if err := d.runBatch(module, &d.inputs); !errors.Is(err, guest.ErrSplit) {
-			return err
-		}
+	switch {
+	case rehearses || d.Capture.Wants(&d.inputs, d.Scope.Steady):
+		return d.runEach(&d.inputs)
+	case !mixesQuiet(&d.inputs):
+		return d.runAll(module, &d.inputs)
 	}
+	d.part.Reset()
 	for i := range d.inputs.Len {
-		if err := d.RunOne(&d.inputs.Messages[i]); err != nil {
+		m := &d.inputs.Messages[i]
+		hash := functions.Hash(m.Key)
+		if d.part.Has(m, hash) {
+			if err := d.runAll(module, &d.part); err != nil {
+				return err
+			}
+			d.part.Reset()
+		}
+		d.part.Add(m, hash)
+	}
+	return d.runAll(module, &d.part)
+}
+
+func (d *Driver) runAll(module int, b *batch.Batch) error {
+	if err := d.runBatch(module, b); !errors.Is(err, guest.ErrSplit) {
+		return err
+	}
+	return d.runEach(b)
+}
+
+func (d *Driver) runEach(b *batch.Batch) error {
+	for i := range b.Len {
+		if err := d.RunOne(&b.Messages[i]); err != nil {
 			return err
 		}
 	}
@@ -76,17 +100,22 @@ func (d *Driver) Discards(m *functions.Message) bool {
 	if !held.ForRun(m) {
 		return false
 	}
-	hash := functions.Hash(m.Key)
-	head := []statestore.Entry{{Group: functions.GroupOf(hash, d.Scope.Groups), State: d.Scope.Plan.Functions[m.Target].RunState, Hash: hash, Key: m.Key}}
-	if err := d.State.Read(d.Scope.Now, head); err != nil || !head[0].Present {
-		return err == nil
-	}
-	stored, err := workflow.ParseRun(head[0].Value)
+	stored, err := d.readHead(m.Target, m.Key)
 	if err != nil {
 		return false
 	}
 	step, isResult := held.StepIn(m.Ext)
 	return stored.Status.Finished() || stored.Status == workflow.NotStarted || isResult && step.Run != stored.ID
+}
+
+// readHead returns the run of a key outside a batch.
+func (d *Driver) readHead(function uint16, key []byte) (workflow.Run, error) {
+	hash := functions.Hash(key)
+	head := []statestore.Entry{{Group: functions.GroupOf(hash, d.Scope.Groups), State: d.Scope.Plan.Functions[function].RunState, Hash: hash, Key: key}}
+	if err := d.State.Read(d.Scope.Now, head); err != nil || !head[0].Present {
+		return workflow.Run{}, err
+	}
+	return workflow.ParseRun(head[0].Value)
 }
 
 // ForRemoved reports whether m is for a run of f, which is no longer a workflow. Such a run still

@@ -39,6 +39,7 @@ func (r *run) Answer(update int64, result *abi.Record) {
 	if result.Flags&abi.FlagFailed != 0 {
 		r.log(abi.LogWarn, "update failed", string(result.Aux))
 	}
+	r.endUpdate(update, result)
 	r.driver.err = errors.Join(r.driver.err, r.complete(updateToken(update), result))
 }
 
