@@ -151,3 +151,53 @@ func TestAnUpdatePublishesWhatFollowsThePlaceOfItsFailure(t *testing.T) {
 		})
 	}
 }
+
+func TestANewCancellationPublishesWhatTheRunDoesAfterAHeldCall(t *testing.T) {
+	deadlineTest(t, func(r *replayer) {
+		r.Modules["flow"] = flowDiary(func(run *guests.Run) abi.Record {
+			pay := guests.Command(abi.RecordRequest, "pay", "/", "")
+			pay.Flags = abi.FlagShielded
+			run.Do(pay)
+			publish(run, map[bool]string{false: "s", true: "u"}[run.Cancelled])
+			return guests.Return("")
+		}, nil)
+		r.deploy("flow", 2)
+		r.point = r.keep()
+		r.write("bob", "flow")
+		r.undo()
+		r.write("bob", "flow#cancel")
+		r.decide("bob", replayplan.Complete)
+		r.has("bob", "u")
+		r.published("su")
+	})
+}
+
+// The update fails, and the body continues in its turn. The fixed update begins a sleep, which a signal ends.
+func TestAFixedUpdatePublishesOnlyItsOwnSteps(t *testing.T) {
+	deadlineTest(t, func(r *replayer) {
+		var fixed atomic.Bool
+		r.Modules["flow"] = flowDiary(func(run *guests.Run) abi.Record {
+			note, nap := run.Step(guests.Handle("note")), uint32(0)
+			update := run.Do(guests.Handle(abi.UpdatePrefix + "add"))
+			if fixed.Load() {
+				publish(run, "f")
+				nap = run.Step(guests.Sleep(60_000))
+			}
+			run.Answer(update, !fixed.Load())
+			publish(run, "b")
+			for {
+				publish(run, map[bool]string{true: "n", false: "z"}[run.Next(note, nap).Step == note])
+			}
+		}, nil)
+		r.compatibility(functions.Release070)
+		r.deploy("flow", 1)
+		r.point = r.keep()
+		r.write("bob", "flow flow#update.add")
+		time.Sleep(2 * time.Minute)
+		r.write("bob", "flow#signal.note")
+		fixed.Store(true)
+		r.undo()
+		r.has("bob", "fbzn")
+		r.published("bnfz")
+	})
+}

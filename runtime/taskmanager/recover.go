@@ -94,7 +94,7 @@ func (s *startup) readReplay(ctx context.Context) (err error) {
 	}
 	answers, stops := s.replay.Answers(), inputlog.Stops(work)
 	for _, t := range s.worker.tasks {
-		t.scope.Answers = answers
+		t.scope.Answers, t.scope.Untimed = answers, s.replay.Untimed
 		if t.scope.Report.NeedsEra() {
 			t.scope.Era = identity.EraAfter(m.RestoredAt)
 		}

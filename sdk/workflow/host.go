@@ -48,6 +48,15 @@ type Answerer interface {
 	Answer(update int64, result *abi.Record)
 }
 
+// Tracker is a [Host] that follows the events in the inbox.
+type Tracker interface {
+	// Mark returns the extensions of an event that enters the inbox. It must not modify the event's own.
+	// The guest ignores tags that it does not know.
+	Mark(event abi.Record) []byte
+	// Waiting is called after an event was stored for a later batch, and with false before it is deleted.
+	Waiting(event ID, waits bool)
+}
+
 // Warner is a [Host] that reports the warnings of docs/reference/warnings.md.
 type Warner interface {
 	Warn(code, text string)
@@ -62,6 +71,12 @@ func (m *Machine) abortRequest(step uint32) {
 func (m *Machine) stopRetries(p *Pending) {
 	if host, ok := m.Host.(Retrier); ok && p.Kind == abi.RecordRequest {
 		host.StopRetries(m.Run.IDOf(p.Step), p.Step)
+	}
+}
+
+func (m *Machine) noteWaiting(q *Queued, waits bool) {
+	if host, ok := m.Host.(Tracker); ok {
+		host.Waiting(ID{Inbox, q.Number}, waits)
 	}
 }
 

@@ -71,6 +71,9 @@ func (m *Machine) enqueueAt(arrival int64, signal []byte, event abi.Record) *Que
 func (m *Machine) insert(at int, signal []byte, event abi.Record, arrival int64) *Queued {
 	m.touch()
 	event.Time = m.Now
+	if host, ok := m.Host.(Tracker); ok {
+		event.Ext = host.Mark(event)
+	}
 	r, value := &m.Run, (&Entry{Event: event}).Encode()
 	r.Inbox = slices.Insert(r.Inbox, at, Queued{Number: r.reserveNumber(), Signal: signal, step: event.Step, arrival: arrival, size: len(value), unsaved: value})
 	return &r.Inbox[at]
@@ -98,6 +101,21 @@ func (m *Machine) endDueSleeps() {
 			m.endSleep(p)
 		}
 	}
+}
+
+// EndSleepBefore ends a sleep just before the first signal that a step waits for, among those whose
+// [Queued.Number] is at least from. It does nothing if there is none, or if the sleep may race with a call.
+func (m *Machine) EndSleepBefore(step, from uint32) {
+	r := &m.Run
+	i, open := r.find(step)
+	at := slices.IndexFunc(r.Inbox, func(q Queued) bool { return q.Number >= from && q.Signal != nil && r.waitFor(&q) != nil })
+	calls := slices.ContainsFunc(r.Open, func(p Pending) bool { return p.Kind == abi.RecordCall || p.Kind == abi.RecordRequest })
+	if !open || r.Open[i].resolved || at < 0 || calls {
+		return
+	}
+	m.stopTimer(&r.Open[i])
+	r.Open[i].resolved = true
+	m.insert(at, nil, abi.Record{Kind: abi.RecordResult, Step: step}, r.Inbox[at].arrival-1)
 }
 
 // deliverable returns the position and the step of the oldest event that the run can handle, or -1.
@@ -190,6 +208,7 @@ func (m *Machine) discard(match func(Queued) bool) {
 			return false
 		}
 		if q.unsaved == nil {
+			m.noteWaiting(&q, false)
 			m.Host.Put(ID{Inbox, q.Number}, nil, 0)
 		}
 		return true

@@ -147,6 +147,7 @@ func (m *Machine) Save() {
 		if q := &r.Inbox[i]; q.unsaved != nil {
 			m.Host.Put(ID{Inbox, q.Number}, q.unsaved, r.Expires)
 			q.unsaved = nil
+			m.noteWaiting(q, true)
 		}
 	}
 	if pin := m.Config.Pin && (r.Status == Running || r.Status == Paused); pin != r.pinned {

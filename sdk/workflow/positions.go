@@ -20,15 +20,15 @@ const (
 // In a run that is [Run.Positional], the position of a request, call or send replaces its step number
 // in its key and seed. A position is a hash of the command and of its ordinal among the run's identical
 // ones. So it stays the same if the run starts again with other steps, or makes them in another order.
-// The position of a sleep is its ordinal among the run's sleeps, because its duration can depend on the clock.
+// Sleeps have positions too, which are not stored. Two sleeps are identical if their durations are.
 type Tallies struct {
 	runs map[uint64]*tally // by Run.ID
 	size int
 }
 
 type tally struct {
-	steps  []uint64 // the position of each step from 1, or 0
-	sleeps uint64
+	steps  []uint64         // the position of each step from 1, or 0
+	sleeps map[int64]uint64 // their number by duration
 	used   map[uint64]bool
 	next   map[uint64]uint64 // by the position of a repeated command's first use: all lower ordinals are used
 }
@@ -84,7 +84,7 @@ func (m *Machine) takeTally(fits func(steps uint32) bool) (*tally, error) {
 		return t, nil
 	}
 	journal, err := ReadJournal(&m.Run, m.Host.Get)
-	t := &tally{used: map[uint64]bool{}, next: map[uint64]uint64{}}
+	t := &tally{used: map[uint64]bool{}, next: map[uint64]uint64{}, sleeps: map[int64]uint64{}}
 	for _, e := range journal {
 		for i := range e.Commands {
 			t.add(&e.Commands[i])
@@ -109,8 +109,9 @@ func (m *Machine) Position(step uint32) uint64 {
 
 func (t *tally) add(c *Command) {
 	if c.Kind == abi.RecordSleep && c.Flags&(abi.FlagMarker|abi.FlagEndless) == 0 {
-		t.sleeps++
-		t.steps = append(t.steps, t.sleeps)
+		t.sleeps[c.Time]++
+		le := binary.LittleEndian
+		t.steps = append(t.steps, max(hash(&abi.Record{Value: le.AppendUint64(le.AppendUint64(nil, uint64(c.Time)), t.sleeps[c.Time])}), 1))
 	} else if isStep(c.Kind) {
 		t.steps, t.used[c.position] = append(t.steps, c.position), true
 	}

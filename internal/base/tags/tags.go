@@ -75,4 +75,5 @@ const (
 	Code     = 83  // the start of a child: the u64 ID of its code, and u8 1 if an operator has accepted that code after a rollback
 	Writer   = 99  // a value for a run: the u64 runcode.Writer of the module that wrote it; the run's event keeps it
 	Sleep    = 100 // the timer of a sleep in a job that keeps its input: u64 run, u64 workflow.Machine.Position
+	NewSleep = 101 // the timer of a sleep that repeats none: the i64 Unix milliseconds of the restore that skips repeated output
 )

@@ -38,7 +38,8 @@ const (
 	// reports that an operator has completed or dropped a call; with Failed too, the result was no success.
 	Unfinished
 	Finished
-	// Progress has in After how far partitions were read between Accepted and Message.Time.
+	// Progress has in After how far partitions were read between Accepted and Message.Time. With the flag Known, a
+	// replay needs those times for workflow runs.
 	Progress
 	// Watermark has fired event-time timers. Message.Time is the job's watermark, and Value identifies the
 	// settings that gave records their times.
@@ -104,6 +105,14 @@ func (e *Entry) parse(b []byte) ([]byte, error) {
 		return nil, errEntry
 	}
 	return b[message+n:], nil
+}
+
+// CatchUpFlag returns the flag that marks an entry from a catch-up. It is one that its kind does not use.
+func (e *Entry) CatchUpFlag() Flags {
+	if e.Kind == Record {
+		return Known
+	}
+	return Final
 }
 
 // Counted reports whether users count the entry as input.

@@ -18,7 +18,7 @@ func (e *Entry) Time() int64 {
 }
 
 // Compactor passes entries on, and joins the Progress of consecutive checkpoints that have nothing
-// else. So the log of a job that only reads Kafka stays small.
+// else. So the log of a job that only reads Kafka stays small. With the flag Known, it joins at most a round.
 type Compactor struct {
 	Next    func(*Entry) error
 	Partial bool // the first checkpoint may have other entries in an earlier file
@@ -34,7 +34,9 @@ type Compactor struct {
 func (c *Compactor) Add(e *Entry) error {
 	if e.Checkpoint != c.checkpoint {
 		for i := range c.undecided {
-			c.join(&c.undecided[i])
+			if err := c.join(&c.undecided[i]); err != nil {
+				return err
+			}
 		}
 		c.checkpoint, c.mixed, c.undecided = e.Checkpoint, c.Partial && c.checkpoint == 0, c.undecided[:0]
 	}
@@ -46,31 +48,49 @@ func (c *Compactor) Add(e *Entry) error {
 	return cmp.Or(c.Flush(), c.Next(e))
 }
 
-func (c *Compactor) join(e *Entry) {
+func (c *Compactor) join(e *Entry) (err error) {
 	j := &c.joined
+	if (e.Flags|j.Flags)&Known != 0 && (e.Flags != j.Flags || e.Message.Time-j.Accepted > RoundMillis) {
+		err = c.flushJoined()
+	}
 	if c.offsets == nil {
-		*j, c.offsets = Entry{Kind: Progress, Accepted: e.Accepted}, map[router.Partition]int64{}
+		*j, c.offsets = Entry{Kind: Progress, Flags: e.Flags, Accepted: e.Accepted}, map[router.Partition]int64{}
 	}
 	j.Checkpoint, j.Accepted, j.Message.Time = e.Checkpoint, min(j.Accepted, e.Accepted), max(j.Message.Time, e.Message.Time)
 	for p, offset := range e.Offsets {
 		c.offsets[p] = max(c.offsets[p], offset) // a restore rewinds them
 	}
+	return err
+}
+
+func (c *Compactor) flushJoined() error {
+	if c.offsets == nil {
+		return nil
+	}
+	for _, p := range slices.SortedFunc(maps.Keys(c.offsets), comparePartitions) {
+		c.joined.After = AppendOffset(c.joined.After, p, c.offsets[p])
+	}
+	c.offsets = nil
+	return c.Next(&c.joined)
 }
 
 // Flush passes on the Progress after the last other entry.
-func (c *Compactor) Flush() (err error) {
-	if c.offsets != nil {
-		for _, p := range slices.SortedFunc(maps.Keys(c.offsets), comparePartitions) {
-			c.joined.After = AppendOffset(c.joined.After, p, c.offsets[p])
-		}
-		err = c.Next(&c.joined)
-	}
+func (c *Compactor) Flush() error {
+	err := c.flushJoined()
 	for i := range c.undecided {
 		err = cmp.Or(err, c.Next(&c.undecided[i]))
 	}
-	c.offsets, c.undecided = nil, c.undecided[:0]
+	c.undecided = c.undecided[:0]
 	return err
 }
+
+// HasTimed reports whether Flush would pass on an entry that is not Untimed.
+func (c *Compactor) HasTimed() bool {
+	return c.offsets != nil && !c.joined.Untimed() || slices.ContainsFunc(c.undecided, func(e Entry) bool { return !e.Untimed() })
+}
+
+// Untimed reports whether e stands for records whose times of reading a replay may not know.
+func (e *Entry) Untimed() bool { return e.Kind == Progress && e.Flags&Known == 0 }
 
 func comparePartitions(a, b router.Partition) int {
 	return cmp.Or(cmp.Compare(a.Ingress, b.Ingress), cmp.Compare(a.Topic, b.Topic), cmp.Compare(a.ID, b.ID))

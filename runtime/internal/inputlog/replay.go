@@ -25,6 +25,8 @@ type Replay struct {
 	Reached []router.Position `json:"reached,omitempty"`
 	// Resume has those of the ingresses whose records are among the entries.
 	Resume []router.Position `json:"resume,omitempty"`
+	// Untimed says that the log has a gap, or an Entry.Untimed. Workflow runs then see the current time.
+	Untimed bool `json:"untimed,omitempty"`
 	// Quiet applies tags.Quiet to the entries, and to the records before Reached.
 	Quiet bool `json:"quiet,omitempty"`
 	// ByTime is Rounds.ByTime.

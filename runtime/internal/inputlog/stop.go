@@ -1,17 +1,20 @@
 package inputlog
 
-// Stop is the place at which a workflow's run, or one of its updates, has failed. It is a kind of
+// Stop is the place at which a workflow's run has stopped, or one of its turns. It is a kind of
 // unfinished work: if a replay gets further, that output is new.
 type Stop struct {
 	Subject
 	Steps uint32 // those that the subject had made
-	Ended bool   // the run has ended with an error; otherwise its next turn has failed, and has had no effect
+	// Ended says that the run, or an update in the turn, has ended with an error. Otherwise the run's next
+	// turn has failed, or the turn has not begun. Neither has had an effect.
+	Ended    bool
+	Followed bool // the run has made more steps in that turn, after the update's failure
 }
 
-// Subject is what has failed.
+// Subject is a run or a turn.
 type Subject struct {
-	Run  uint64
-	Turn uint64 // the turn in which an update has failed, or 0 for the run itself
+	Run  uint64 // 0 for the turn of a signal or an update
+	Turn uint64 // identifies its event; 0 for the run itself
 }
 
 // These differ from the length of a message's identity, and of a call's token.
@@ -20,11 +23,17 @@ const (
 	turnStopBytes = runStopBytes + 8
 )
 
+// The flags of a stored Stop.
+const ended, followed = 1, 2
+
 // NoteStop adds Unfinished or Finished for s.
 func (b *Buffer) NoteStop(s Stop, kind Kind) {
 	id := append(le.AppendUint32(le.AppendUint64(make([]byte, 0, turnStopBytes), s.Run), s.Steps), 0)
 	if s.Ended {
-		id[runStopBytes-1] = 1
+		id[runStopBytes-1] = ended
+	}
+	if s.Followed {
+		id[runStopBytes-1] |= followed
 	}
 	if s.Turn != 0 {
 		id = le.AppendUint64(id, s.Turn)
@@ -36,10 +45,10 @@ func (b *Buffer) NoteStop(s Stop, kind Kind) {
 func Stops(unfinished [][]byte) map[Subject]Stop {
 	stops := map[Subject]Stop{}
 	for _, id := range unfinished {
-		if len(id) != runStopBytes && len(id) != turnStopBytes || id[runStopBytes-1] > 1 {
+		if len(id) != runStopBytes && len(id) != turnStopBytes || id[runStopBytes-1] > ended|followed {
 			continue
 		}
-		s := Stop{Subject{Run: le.Uint64(id)}, le.Uint32(id[8:]), id[runStopBytes-1] == 1}
+		s := Stop{Subject{Run: le.Uint64(id)}, le.Uint32(id[8:]), id[runStopBytes-1]&ended != 0, id[runStopBytes-1]&followed != 0}
 		if len(id) == turnStopBytes {
 			s.Turn = le.Uint64(id[runStopBytes:])
 		}

@@ -10,8 +10,15 @@ import (
 	"github.com/weir-run/weir/runtime/internal/identity"
 )
 
-// This file lets a replay recognize a timer by its cause and its delay. The cause is the timer's origin,
-// or the position of a workflow's sleep. A sleep without a position has its step number instead.
+// This file lets a replay recognize a timer that has fired. A timer repeats a firing if it has
+//
+//   - its cause and its delay. The cause is the timer's origin, or the step number of a workflow's sleep.
+//   - its cause and the shortest delay, which a timer for a fixed time gets after that time.
+//   - its position, if both are sleeps that have one. Equal delays of one step then mean nothing.
+//   - its run and its due time, if both are such sleeps, and the run sees its original clock.
+
+// sameDueMillis is the precision of that clock.
+const sameDueMillis = 500
 
 // AppendDelay adds tags.Delay to the extensions of a timer.
 func AppendDelay(ext []byte, millis int64) []byte {
@@ -26,6 +33,18 @@ func AppendSleep(ext []byte, run, position uint64) []byte {
 	}
 	var b [16]byte
 	return functions.AppendExt(ext, tags.Sleep, le.AppendUint64(le.AppendUint64(b[:0], run), position))
+}
+
+// AppendNew adds tags.NewSleep to the extensions of a timer.
+func AppendNew(ext []byte, restore int64) []byte {
+	var b [8]byte
+	return functions.AppendExt(ext, tags.NewSleep, le.AppendUint64(b[:0], uint64(restore)))
+}
+
+// IsNew reports whether work that is new since a restore has set a timer, which thus repeats no firing.
+func IsNew(d *delayed.Entry, restore int64) bool {
+	b := functions.Ext(d.Message.Ext, tags.NewSleep)
+	return len(b) == 8 && int64(le.Uint64(b)) == restore
 }
 
 // SetTimer makes e the firing of a timer, which has the key name in the state. Message.SenderKey has
@@ -49,23 +68,30 @@ func appendTags(to, ext []byte, wanted ...functions.Tag) []byte {
 }
 
 // IsSleep reports whether a firing has the position of a sleep. Its name then depends on the run's other steps.
-func (e *Entry) IsSleep() bool { return len(e.Message.SenderKey) > 0 }
+func (e *Entry) IsSleep() bool { return len(e.Message.SenderKey) == 16 }
 
-// Cause returns the cause of a firing.
-func (e *Entry) Cause() []byte {
-	if e.IsSleep() {
-		return functions.AppendExt(nil, tags.Sleep, e.Message.SenderKey)
-	}
-	return identity.Without(e.Message.Ext, tags.Delay)
+// Identity is a cause or a position, and the delay that a timer with it must have; see RepeatsDelay.
+type Identity struct {
+	Cause []byte
+	Delay int64
 }
 
-// Causes returns each Cause that an earlier firing of a timer can have.
-func Causes(d *delayed.Entry) [][]byte {
-	causes := [][]byte{appendTags(nil, d.Message.Ext, tags.Origin, tags.Step)}
+// Identities returns those of a firing, which must have a delay.
+func (e *Entry) Identities() []Identity {
+	cause := identity.Without(e.Message.Ext, tags.Delay)
+	delay, _ := DelayIn(e.Message.Ext)
+	if e.IsSleep() {
+		return []Identity{{functions.AppendExt(nil, tags.Sleep, e.Message.SenderKey), delay}, {cause, 0}}
+	}
+	return []Identity{{cause, delay}}
+}
+
+// Causes returns each Identity.Cause that an earlier firing of a timer can have, the position first.
+func Causes(d *delayed.Entry) (causes [][]byte) {
 	if sleep := appendTags(nil, d.Message.Ext, tags.Sleep); sleep != nil {
 		causes = append(causes, sleep)
 	}
-	return causes
+	return append(causes, appendTags(nil, d.Message.Ext, tags.Origin, tags.Step))
 }
 
 // DelayIn returns the delay in the extensions of a timer or a firing.
@@ -76,21 +102,24 @@ func DelayIn(ext []byte) (millis int64, found bool) {
 	return 0, false
 }
 
-// IsTimer reports whether d is the timer of e: the restored one, or one that repeats it.
+// IsTimer reports whether d is the timer of e: the restored one, or one that repeats its cause or position.
 func (e *Entry) IsTimer(d *delayed.Entry) bool {
-	cause := e.Cause()
-	if !slices.ContainsFunc(Causes(d), func(own []byte) bool { return bytes.Equal(own, cause) }) {
-		return false
+	if _, found := DelayIn(e.Message.Ext); !found {
+		return d.Due == e.Message.Time && bytes.Equal(appendTags(nil, d.Message.Ext, tags.Origin, tags.Step, tags.Delay), e.Message.Ext)
 	}
-	if delay, found := DelayIn(e.Message.Ext); found {
-		return RepeatsDelay(d, delay)
-	}
-	_, found := DelayIn(d.Message.Ext)
-	return !found && d.Due == e.Message.Time
+	causes := Causes(d)
+	return slices.ContainsFunc(e.Identities(), func(id Identity) bool {
+		return slices.ContainsFunc(causes, func(own []byte) bool { return bytes.Equal(own, id.Cause) }) && RepeatsDelay(d, id.Delay)
+	})
 }
 
-// RepeatsDelay reports whether d has either the delay of a timer that has fired, or the shortest. A
-// timer for a fixed time has that in a replay, because its time has passed.
+// Distance returns how far the due time of a sleep is from that of a firing, and whether that makes it the same.
+func (e *Entry) Distance(d *delayed.Entry) (millis int64, same bool) {
+	sleep, millis := functions.Ext(d.Message.Ext, tags.Sleep), max(d.Due-e.Message.Time, e.Message.Time-d.Due)
+	return millis, e.IsSleep() && bytes.HasPrefix(sleep, e.Message.SenderKey[:8]) && millis <= sameDueMillis
+}
+
+// RepeatsDelay reports whether d has either a delay or the shortest.
 func RepeatsDelay(d *delayed.Entry, delay int64) bool {
 	own, found := DelayIn(d.Message.Ext)
 	return found && (own == delay || own <= 1)

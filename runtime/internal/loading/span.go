@@ -21,23 +21,31 @@ func HasTTL(job *functions.Job) bool {
 
 // Span is the period in which the job first processed a message of a replay, in Unix milliseconds.
 // Either end is 0 if it is unknown. It is the value of tags.Span.
-type Span struct{ From, Until int64 }
+type Span struct {
+	From, Until int64
+	CatchingUp  bool // the job was then reading a backlog, for which deadlines waited
+}
+
+const spanBytes = 8 + 8 + 1
 
 // At returns the Span of a time that is known exactly.
-func At(millis int64) Span { return Span{millis, millis} }
+func At(millis int64) Span { return Span{From: millis, Until: millis} }
 
 // SpanIn returns the Span in the extensions of a message, and whether they have one.
 func SpanIn(ext []byte) (Span, bool) {
 	b := functions.Ext(ext, tags.Span)
-	if len(b) != 16 {
+	if len(b) != spanBytes {
 		return Span{}, false
 	}
-	return Span{int64(binary.LittleEndian.Uint64(b)), int64(binary.LittleEndian.Uint64(b[8:]))}, true
+	return Span{int64(binary.LittleEndian.Uint64(b)), int64(binary.LittleEndian.Uint64(b[8:])), b[16] == 1}, true
 }
 
 // Append adds the Span to extensions that have none.
 func (s Span) Append(ext []byte) []byte {
-	var b [16]byte
+	var b [spanBytes]byte
+	if s.CatchingUp {
+		b[16] = 1
+	}
 	binary.LittleEndian.PutUint64(b[:], uint64(s.From))
 	binary.LittleEndian.PutUint64(b[8:], uint64(s.Until))
 	return functions.AppendExt(ext, tags.Span, b[:])

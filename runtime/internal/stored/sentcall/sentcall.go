@@ -76,7 +76,8 @@ const MissedItem = "missed "
 
 // Firing is stored under RunState with MissedItem.
 type Firing struct {
-	Delay int64 `json:"delay,omitempty"` // in milliseconds
+	Delay  int64  `json:"delay,omitempty"`  // in milliseconds
+	Newest uint32 `json:"newest,omitempty"` // of a sleep: the number of the last event that was then in the run's inbox
 }
 
 // RequestItem, followed by Call.Request, has a Run whose Unmade counts the caller's unmade calls with that request.

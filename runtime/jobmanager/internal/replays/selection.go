@@ -68,11 +68,14 @@ func (s *Selection) Count(ctx context.Context) (*Counts, error) {
 
 // scanInOrder visits the entries as the tasks get them.
 func (s *Selection) scanInOrder(ctx context.Context, visit func(*inputlog.Entry) error) (counts *Counts, _ error) {
-	compactor := inputlog.Compactor{Next: visit} // Replay.Reached stands for what its Flush would add
+	compactor := inputlog.Compactor{Next: visit}
 	err := inputlog.InOrder(func(visit func(*inputlog.Entry) error) (err error) {
 		counts, err = s.scan(ctx, visit)
 		return err
 	}, compactor.Add)
+	if err == nil && compactor.HasTimed() { // otherwise Replay.Reached stands for the rest
+		err = compactor.Flush()
+	}
 	return counts, err
 }
 

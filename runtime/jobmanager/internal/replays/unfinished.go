@@ -36,7 +36,7 @@ func (w work) list() (ids [][]byte) {
 	return ids
 }
 
-// listWork sets Unfinished, Decided and Completed. With an error, it sets what it could read.
+// listWork sets Unfinished, Decided, Completed and Untimed. With an error, it sets what it could read.
 //
 // It starts from the lists of the last restore, because the state has no trace of work that a replay has
 // not reached or an undo has removed, and because a point inside a replay has input from before its log.
@@ -46,6 +46,8 @@ func (s *Selection) listWork(ctx context.Context, e *rewrite.Edit, r *inputlog.R
 	failed, pending := work{}, work{}
 	note := func(e *inputlog.Entry) error {
 		switch id := e.Message.Value; {
+		case e.Untimed():
+			r.Untimed = true
 		case e.Kind == inputlog.Unfinished:
 			failed[string(id)] = true
 		case e.Kind == inputlog.Finished:
@@ -71,6 +73,7 @@ func (s *Selection) listWork(ctx context.Context, e *rewrite.Edit, r *inputlog.R
 		}
 	}), s.scanPoint(ctx, note))
 	gap, unread := s.scanLog(ctx, note)
+	r.Untimed = r.Untimed || gap
 	if !gap && unread == nil { // otherwise it may have finished
 		maps.Copy(pending, earlier)
 	}

@@ -246,26 +246,30 @@ func (p *Report) readMissed(name, cause []byte) (record[sentcall.Firing], error)
 }
 
 // NoteMissed stores that a replay has passed the firing of a timer before it has set that timer.
-func (p *Report) NoteMissed(firing *inputlog.Entry) error {
-	r, err := p.readMissed(firing.Message.Value, firing.Cause())
-	if err != nil || !p.Scope.Report.Open {
-		return err
-	}
-	delay, _ := inputlog.DelayIn(firing.Message.Ext)
-	return r.write(p, &sentcall.Firing{Delay: delay})
-}
-
-// Missed reports whether NoteMissed has stored a timer.
-func (p *Report) Missed(name []byte, timer *delayed.Entry) (bool, error) {
-	if !p.Scope.Report.Exists(p.Scope.Now) {
-		return false, nil
-	}
-	for _, cause := range inputlog.Causes(timer) {
-		if r, err := p.readMissed(name, cause); err != nil || r.entry.Present {
-			return inputlog.RepeatsDelay(timer, r.value.Delay), err
+func (p *Report) NoteMissed(firing *inputlog.Entry, newest uint32) error {
+	for _, id := range firing.Identities() {
+		r, err := p.readMissed(firing.Message.Value, id.Cause)
+		if err == nil && p.Scope.Report.Open && (!r.entry.Present || r.value.Delay != id.Delay) { // a replay tries each firing twice
+			err = r.write(p, &sentcall.Firing{Delay: id.Delay, Newest: newest})
+		}
+		if err != nil {
+			return err
 		}
 	}
-	return false, nil
+	return nil
+}
+
+// Missed returns what NoteMissed has stored about a timer.
+func (p *Report) Missed(name []byte, timer *delayed.Entry) (_ sentcall.Firing, found bool, _ error) {
+	if !p.Scope.Report.Exists(p.Scope.Now) || inputlog.IsNew(timer, p.Scope.Report.Time) {
+		return sentcall.Firing{}, false, nil
+	}
+	for _, cause := range inputlog.Causes(timer) {
+		if r, err := p.readMissed(name, cause); err != nil || r.entry.Present && inputlog.RepeatsDelay(timer, r.value.Delay) {
+			return r.value, err == nil, err
+		}
+	}
+	return sentcall.Firing{}, false, nil
 }
 
 // EraOfRun returns the Era of a run's effects, if its inputs have the given one. A run remembers a drop

@@ -187,7 +187,7 @@ func (a *Applier) appendWriter(ext []byte, m *functions.Message) []byte {
 func (a *Applier) inheritLoad(m, out *functions.Message) {
 	a.ext = loading.Inherit(a.ext[:len(out.Ext)], m.Ext)
 	if a.Scope.Backdates() {
-		a.ext = loading.At(a.Scope.WriteTime(m)).Append(a.ext)
+		a.ext = a.Scope.FirstRun(m).Append(a.ext)
 	}
 	out.Ext = a.ext
 }

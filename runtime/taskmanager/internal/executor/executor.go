@@ -55,7 +55,6 @@ type Executor struct {
 	control    []functions.Message // see RunQueued
 	fired      []statestore.Entry  // scratch for Fire
 	timerBytes scratch.Arena       // backs the timers in the batches
-	followsLog bool                // see FollowLog
 	overdue    []timers.Alarm      // wait until it ends
 	prefetched int                 // queue position up to which states were prefetched
 }

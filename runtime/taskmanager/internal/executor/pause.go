@@ -25,7 +25,7 @@ func isDeadline(d *timers.Delayed) bool {
 // waitsForRestore reports whether a due timer must wait for the input log or a held call, and whether
 // the caller must write e.
 func (x *Executor) waitsForRestore(alarm timers.Alarm, e *statestore.Entry, d *timers.Delayed) (waits, changed bool, err error) {
-	if x.followsLog && isDeadline(d) {
+	if x.Scope.FollowsLog && (isDeadline(d) || functions.Ext(d.Message.Ext, tags.Delay) != nil) { // or it wakes a run that the point has suspended
 		alarm.Name = bytes.Clone(alarm.Name)
 		x.overdue = append(x.overdue, alarm)
 		return true, false, nil
@@ -68,7 +68,7 @@ func (x *Executor) followedHeldCall(e *inputlog.Entry, d *timers.Delayed) (bool,
 // FollowLog says whether the input log decides when timers fire. That includes those which were overdue
 // at the restore point, as during a catch-up.
 func (x *Executor) FollowLog(follow bool) {
-	x.followsLog = follow
+	x.Scope.FollowsLog = follow
 	if !follow {
 		x.Timers.Requeue(x.overdue)
 		x.overdue = nil

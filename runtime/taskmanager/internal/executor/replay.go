@@ -3,6 +3,7 @@ package executor
 import (
 	"bytes"
 	"cmp"
+	"math"
 	"slices"
 
 	"github.com/weir-run/weir/functions"
@@ -20,13 +21,13 @@ import (
 // gets the extensions marks. If it must wait for a held call, it only becomes due.
 func (x *Executor) FireAgain(e *inputlog.Entry, marks []byte) (fired bool, _ error) {
 	var d timers.Delayed
-	entries, err := x.findTimer(e, &d)
+	entries, newest, err := x.findTimer(e, &d)
 	if err != nil {
 		return false, err
 	}
 	if len(entries) == 0 {
 		if (identity.IsQuiet(marks) || x.Scope.Report.HoldsCalls) && functions.Ext(e.Message.Ext, tags.Delay) != nil {
-			if err := x.Calls.Holds.NoteMissed(e); err != nil {
+			if err := x.Calls.Holds.NoteMissed(e, newest); err != nil {
 				return false, err
 			}
 			x.Scope.Changed()
@@ -59,38 +60,54 @@ func (x *Executor) FireAgain(e *inputlog.Entry, marks []byte) (fired bool, _ err
 	return true, x.State.Write(entries)
 }
 
-// findTimer reads the timer of a firing into d, and returns its entry or none.
-func (x *Executor) findTimer(e *inputlog.Entry, d *timers.Delayed) ([]statestore.Entry, error) {
+// findTimer reads the timer of a firing into d, and returns its entry. If there is none, it returns the
+// number of the newest event that the key's run has, if any.
+func (x *Executor) findTimer(e *inputlog.Entry, d *timers.Delayed) (_ []statestore.Entry, newest uint32, _ error) {
 	m, name := &e.Message, e.Message.Value
 	if origin := functions.Ext(m.Ext, tags.Origin); origin != nil && delayed.NumberIn(name) != 0 { // its number can differ
 		if err := x.indexUnnamed(); err != nil {
-			return nil, err
+			return nil, 0, err
 		}
 		if now, known := x.effects.Unnamed[string(origin)]; known {
 			name = []byte(now)
 			delete(x.effects.Unnamed, string(origin))
 		}
 	}
-	among := func(names ...[]byte) (entries []statestore.Entry, _ error) {
-		for _, name := range names {
-			entries = append(entries, statestore.Entry{Group: x.Scope.GroupOf(m.Key), State: functions.DelayedState, Hash: functions.Hash(name), Key: name})
-		}
-		err := x.State.Read(x.Scope.Now, entries)
-		for i := 0; i < len(entries) && err == nil; i++ {
-			if found := &entries[i]; found.Present && d.Parse(found.Key, found.Value) == nil && e.IsTimer(d) { // Fire reports damage
-				return entries[i : i+1], nil
-			}
-		}
+	entries, err := x.chooseTimer(e, d, [][]byte{name}, false)
+	if len(entries) > 0 || err != nil || functions.Ext(m.Ext, tags.Step) == nil {
+		return entries, 0, err
+	}
+	sleeps, newest, err := x.workflowDriver().Sleeps(m.Target, m.Key)
+	if len(sleeps) > 0 && err == nil {
+		entries, err = x.chooseTimer(e, d, sleeps, x.Scope.BackdatesRuns())
+	}
+	return entries, newest, err
+}
+
+// chooseTimer is findTimer among some names. With byDue, it accepts the sleep with the nearest due time.
+func (x *Executor) chooseTimer(e *inputlog.Entry, d *timers.Delayed, names [][]byte, byDue bool) (chosen []statestore.Entry, _ error) {
+	entries := make([]statestore.Entry, len(names))
+	for i, name := range names {
+		entries[i] = statestore.Entry{Group: x.Scope.GroupOf(e.Message.Key), State: functions.DelayedState, Hash: functions.Hash(name), Key: name}
+	}
+	if err := x.State.Read(x.Scope.Now, entries); err != nil {
 		return nil, err
 	}
-	if entries, err := among(name); len(entries) > 0 || err != nil || !e.IsSleep() {
-		return entries, err
+	nearest := int64(math.MaxInt64)
+	for i, entry := range entries {
+		var timer timers.Delayed
+		if !entry.Present || timer.Parse(entry.Key, entry.Value) != nil || inputlog.IsNew(&timer, x.Scope.Report.Time) { // Fire reports damage
+			continue
+		}
+		if e.IsTimer(&timer) {
+			*d = timer
+			return entries[i : i+1], nil
+		}
+		if distance, same := e.Distance(&timer); byDue && same && distance < nearest {
+			*d, chosen, nearest = timer, entries[i:i+1], distance
+		}
 	}
-	sleeps, err := x.workflowDriver().Sleeps(m.Target, m.Key)
-	if len(sleeps) == 0 || err != nil {
-		return nil, err
-	}
-	return among(sleeps...)
+	return chosen, nil
 }
 
 // noteFired keeps a firing. If a replay has passed the timer's place while it waited for a service call,
@@ -103,7 +120,7 @@ func (x *Executor) noteFired(name []byte, d *timers.Delayed) error {
 	if !x.Scope.Report.Skips || identity.IsQuiet(d.Message.Ext) || workflows.Resumes(d) {
 		return nil
 	}
-	missed, err := x.Calls.Holds.Missed(name, d)
+	_, missed, err := x.Calls.Holds.Missed(name, d)
 	if missed || d.FiredBefore() {
 		d.Message.Ext = functions.AppendExt(slices.Clip(d.Message.Ext), tags.Quiet, nil)
 	}

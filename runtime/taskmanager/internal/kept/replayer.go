@@ -190,9 +190,13 @@ func (k *Replayer) readAgain(source string, e *numbered, limit int) error {
 	}
 	k.Scope.Replayed.Until = e.Accepted
 	if e.Kind == inputlog.Progress {
-		k.Scope.Replayed = loading.Span{From: e.Accepted, Until: e.Message.Time}
+		k.Scope.Replayed = spanOf(&e.Entry, e.Message.Time)
 	}
 	return k.sources.ReadAgain(source, limit, maps.Collect(e.Offsets))
+}
+
+func spanOf(e *inputlog.Entry, until int64) loading.Span {
+	return loading.Span{From: e.Accepted, Until: until, CatchingUp: e.Flags&e.CatchUpFlag() != 0}
 }
 
 // replayEntries runs the first entry and any records that were read with it, and returns their number.
@@ -200,7 +204,7 @@ func (k *Replayer) replayEntries(entries []numbered) (int, error) {
 	e := &entries[0]
 	k.checkpoint, k.Mark = e.Checkpoint, k.markAt(e.Checkpoint)
 	if e.number <= k.Entries && e.Kind != inputlog.Progress {
-		k.Scope.Replayed = loading.At(e.Accepted)
+		k.Scope.Replayed = spanOf(&e.Entry, e.Accepted)
 	}
 	switch {
 	case e.Flags&inputlog.Removed != 0, e.Kind == inputlog.Reopened:

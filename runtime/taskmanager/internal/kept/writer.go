@@ -46,6 +46,7 @@ type Writer struct {
 	basis  timeBasis
 
 	firstRead, lastRead int64 // by keptNow
+	readLate            bool  // the last read was part of a catch-up
 	now                 int64
 	watermark           int64 // the last one in the log
 }
@@ -178,7 +179,7 @@ func (w *Writer) KeepFetch(source string, route *plan.Route, fetch *router.Fetch
 			w.KeepProgress()
 			w.firstRead = w.keptNow()
 		}
-		w.lastRead = w.keptNow()
+		w.lastRead, w.readLate = w.keptNow(), w.Scope.CatchUp.Active
 		w.read = append(slices.DeleteFunc(w.read, func(p router.Position) bool { return p.Partition == fetch.Partition }), fetch.Next)
 		return
 	}
@@ -237,6 +238,7 @@ func (w *Writer) KeepProgress() {
 		return
 	}
 	e := inputlog.Entry{Kind: inputlog.Progress, Accepted: w.firstRead, Message: functions.Message{Time: w.lastRead}}
+	e.Flags = e.CatchUpFlag().If(w.readLate) | inputlog.Known.If(w.Scope.TimesRuns())
 	for _, p := range w.read {
 		e.After = inputlog.AppendOffset(e.After, p.Partition, p.Offset)
 	}
@@ -248,7 +250,7 @@ func (w *Writer) KeepProgress() {
 func (w *Writer) keep(e *inputlog.Entry) {
 	w.KeepProgress()
 	e.Accepted = w.keptNow()
-	e.Flags |= inputlog.Idle.If(!w.Calls.Awaits(e.Message.Key))
+	e.Flags |= inputlog.Idle.If(!w.Calls.Awaits(e.Message.Key)) | e.CatchUpFlag().If(w.Scope.CatchUp.Active)
 	w.Output.Input.Add(e)
 	e.Message = functions.Message{Ext: e.Message.Ext} // it must not retain a large body
 	w.Scope.Changed()

@@ -2,9 +2,11 @@ package outbound
 
 import (
 	"encoding/binary"
+	"slices"
 
 	"github.com/weir-run/weir/functions"
 	"github.com/weir-run/weir/internal/base/tags"
+	"github.com/weir-run/weir/runtime/internal/delayed"
 	"github.com/weir-run/weir/runtime/internal/inputlog"
 	"github.com/weir-run/weir/runtime/internal/stored/report"
 )
@@ -70,8 +72,10 @@ func (h *Holds) TakeNotice(m *functions.Message) error {
 	}
 	h.Scope.Worked = true
 	h.Scope.Changed()
-	stops, _ := paused.Stops(m.Key)
-	return h.WriteMark(m.Target, m.Key, stops)
+	return h.WriteMark(m.Target, m.Key, slices.ContainsFunc(paused.Causes(key), func(cause string) bool {
+		_, caller, _, isCall := delayed.SplitKey([]byte(cause)) // no notice ends the pause for a child or an own call
+		return cause == restartCause || isCall && string(caller) != key
+	}))
 }
 
 // NoteFired remembers the place of a timer that the replay fires, until the round ends. A notice for a

@@ -61,12 +61,15 @@ type Scope struct {
 	Chains     checkpoint.Chains // the committed ones, and those that the window driver adds
 
 	// Components set these fields.
-	Worked  bool   // this turn made progress, so another must follow
-	Dirty   bool   // see Changed
-	Exposed uint64 // see Expose
-	Loading bool   // an awaited ingress is not loaded, so messages pass on the marks of package loading
-	HeldAt  int64  // see Cutoff; 0 unless the job replays input after a restore
-	Late    uint64 // late messages in the open epoch
+	Worked     bool   // this turn made progress, so another must follow
+	Dirty      bool   // see Changed
+	Exposed    uint64 // see Expose
+	Loading    bool   // an awaited ingress is not loaded, so messages pass on the marks of package loading
+	FollowsLog bool   // the input log decides when timers fire
+	Round      int64  // when its current round first ran, or 0
+	Untimed    bool   // see inputlog.Replay
+	HeldAt     int64  // see Cutoff; 0 unless the job replays input after a restore
+	Late       uint64 // late messages in the open epoch
 
 	Replayed   loading.Span // of the kept input that the task has replayed last
 	CatchUp    CatchUp
@@ -108,7 +111,17 @@ func (s *Scope) Held(now int64) int64 {
 // Backdates reports whether TTLs count from the time at which a replayed message was first processed.
 // Expiry is held meanwhile, so the replay can still read what it writes.
 func (s *Scope) Backdates() bool {
-	return s.HeldAt != 0 && s.Plan.HasTTL && rules.ReplaysKeepExpiry.In(s.Plan.Job)
+	return s.HeldAt != 0 && s.Plan.HasTTL && rules.ReplaysKeepExpiry.In(s.Plan.Job) || s.BackdatesRuns()
+}
+
+// BackdatesRuns reports whether workflow runs see that time as the current one. It implies Backdates.
+func (s *Scope) BackdatesRuns() bool {
+	return s.HeldAt != 0 && s.FollowsLog && !s.Untimed && s.TimesRuns()
+}
+
+// TimesRuns reports whether the job needs the times of its input for that.
+func (s *Scope) TimesRuns() bool {
+	return s.Plan.HasWorkflows && rules.RunsReplayTheirClock.In(s.Plan.Job)
 }
 
 // WriteTime returns the time from which the TTLs count that m sets or renews.
@@ -116,12 +129,18 @@ func (s *Scope) WriteTime(m *functions.Message) int64 {
 	if !s.Backdates() {
 		return s.Now
 	}
+	return s.FirstRun(m).From
+}
+
+// FirstRun returns the earliest time at which the job can first have processed m. Backdates must be true.
+func (s *Scope) FirstRun(m *functions.Message) loading.Span {
 	span, ok := loading.SpanIn(m.Ext)
 	if !ok { // such as the result of a call or of a window
 		span = s.Replayed
 	}
 	span.From, span.Until = max(span.From, s.HeldAt), cmp.Or(span.Until, s.Now)
-	return min(span.Earliest(m.Time), s.Now)
+	at := min(span.Earliest(m.Time), s.Now)
+	return loading.Span{From: at, Until: at, CatchingUp: span.CatchingUp}
 }
 
 // writeSlackMillis is how much earlier a value may expire because its message shares a call with others.

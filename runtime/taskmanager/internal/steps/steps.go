@@ -233,7 +233,7 @@ func (c *Chain) apply(times Timestamps) error {
 			m.Ext = loading.Inherit(nil, c.inputs[input].Ext)
 		}
 		if c.scope.Backdates() {
-			m.Ext = loading.At(c.scope.WriteTime(&c.inputs[input])).Append(m.Ext)
+			m.Ext = c.scope.FirstRun(&c.inputs[input]).Append(m.Ext)
 		}
 		if c.scope.Secret != nil {
 			m.Ext = identity.Of(&c.inputs[input]).Append(identity.Inherit(m.Ext, c.inputs[input].Ext))

@@ -104,6 +104,14 @@ func (p *Pauses) AwaitsCall(key string) bool {
 	return false
 }
 
+// Causes returns the causes of a key's pause.
+func (p *Pauses) Causes(key string) []string {
+	if s := p.byKey[key]; s != nil {
+		return slices.Collect(maps.Keys(s.causes))
+	}
+	return nil
+}
+
 func (p *Pauses) resume(key string, s *pause, now int64) {
 	p.index.Requeue(s.alarms)
 	s.alarms, s.until, s.fresh = nil, now, map[string]int64{}

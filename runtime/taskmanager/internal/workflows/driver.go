@@ -2,7 +2,6 @@
 package workflows
 
 import (
-	"cmp"
 	secure "crypto/rand"
 	"errors"
 	"fmt"
@@ -108,7 +107,7 @@ func (d *Driver) runBatch(module int, b *batch.Batch) error {
 			r.message.Ext = d.Scope.CatchUp.Inherit(r.message.Ext, b.Messages[at].Ext)
 		}
 		if d.Scope.Secret != nil {
-			if err := cmp.Or(r.publishOnWaking(b, &b.Groups[i]), r.inheritEra(b, &b.Groups[i])); err != nil {
+			if err := r.inheritEra(b, &b.Groups[i]); err != nil {
 				return err
 			}
 		}
@@ -170,8 +169,7 @@ func (d *Driver) load(b *batch.Batch) error {
 		g, r := &b.Groups[i], &d.runs[i]
 		r.driver, r.function, r.message, r.hash, r.group = d, &p.Functions[g.Target], *b.First(g), g.Hash, functions.GroupOf(g.Hash, d.Scope.Groups)
 		r.machine.Key, r.turns, r.input = r.message.Key, 0, b.First(g)
-		r.machine.Host, r.machine.Now, r.machine.Config = r, d.Scope.Now, configOf(p, r.function)
-		r.machine.HeldAt, r.machine.Tallies = d.Scope.HeldAt, &d.tallies
+		r.machine.Host, r.machine.Config, r.machine.Tallies = r, configOf(p, r.function), &d.tallies
 		if r.values == nil {
 			r.values = map[workflow.ID][]byte{}
 		}
@@ -189,7 +187,7 @@ func (d *Driver) load(b *batch.Batch) error {
 		if err := r.machine.Load(); err != nil {
 			return fmt.Errorf("workflow %s, key %.255q: %w", r.function.Name, r.message.Key, err)
 		}
-		r.stopped, r.passed, r.turn = inputlog.Stop{}, inputlog.Stop{}, turn{}
+		r.stopped, r.passed, r.turn = inputlog.Stop{}, inputlog.Stop{}, turn{loaded: r.machine.Run.Steps}
 		r.stopped = r.stop()
 		r.applyRules()
 		r.finished, r.dryRun, r.unmoved = r.machine.Run.Status.Finished(), true, nil
@@ -200,6 +198,7 @@ func (d *Driver) load(b *batch.Batch) error {
 		if err := r.loadPause(); err != nil {
 			return err
 		}
+		r.setClock(b, &b.Groups[i])
 	}
 	return nil
 }
@@ -333,6 +332,7 @@ func (r *run) accept(reply []byte, failure error) {
 		if machine.Accept(reply); machine.Misses() > misses {
 			d.Meter.Workflow(r.message.Target, monitor.RunReplayed)
 		}
+		r.endMissedSleeps()
 	} else {
 		d.effects.CountFailure(&r.message, failure.Error())
 		if machine.Fail(failure.Error()); machine.Run.Status == workflow.Running {

@@ -83,9 +83,9 @@ func (r *run) receive(m *functions.Message) (err error) {
 			r.querying = append(r.querying, m)
 			return nil
 		case functions.WorkflowUpdate:
-			return r.update(m, name, r.mark(d.ext, m))
+			return r.update(m, name, r.appendIdentity(d.ext, m))
 		default:
-			return r.acknowledge(m, r.signal(m, name, r.mark(d.ext, m)))
+			return r.acknowledge(m, r.signal(m, name, r.appendIdentity(d.ext, m)))
 		}
 	}
 	if errors.Is(err, workflow.ErrFinished) && !held.AwaitsReply(m) {

@@ -29,13 +29,10 @@ type runPause struct {
 	changed bool
 }
 
-// loadPause lets the inputs of a run that an operator has delayed precede its deadlines, as after an outage.
 func (r *run) loadPause() (err error) {
-	d, p := r.driver, &r.pause
+	p := &r.pause
 	*p = runPause{}
-	p.Pause, p.stored, err = d.Calls.Holds.LoadPause(r.message.Target, r.message.Key)
-	late := p.stored && d.Scope.Report.Open || d.Timers.Paused().Affects(r.message.Key)
-	r.machine.CatchingUp = (d.Scope.CatchUp.Active || late) && d.Scope.HeldAt == 0
+	p.Pause, p.stored, err = r.driver.Calls.Holds.LoadPause(r.message.Target, r.message.Key)
 	return err
 }
 

@@ -1,6 +1,7 @@
 package workflows
 
 import (
+	"math"
 	"slices"
 
 	"github.com/weir-run/weir/functions"
@@ -8,128 +9,149 @@ import (
 	"github.com/weir-run/weir/runtime/internal/identity"
 	"github.com/weir-run/weir/runtime/internal/inputlog"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/batch"
-	"github.com/weir-run/weir/runtime/taskmanager/internal/timers"
 	"github.com/weir-run/weir/sdk/abi"
 	"github.com/weir-run/weir/sdk/workflow"
-	"github.com/weir-run/weir/statestore"
 )
 
-// This file decides whether a run's output repeats earlier output; see tags.Quiet. The turns that a
-// replayed message causes do, until the run handles a new signal or passes a place at which it had failed.
+// This file decides whether a turn of a run repeats earlier output; see tags.Quiet. It does if a replay
+// has caused its event, unless the run had not handled that event, or now passes a place at which it had failed.
 
-// mixesQuiet reports whether a run may have a replayed message and another one in a batch. Those must
-// run apart, because a turn takes tags.Quiet from the run's last message.
+// mixesQuiet reports whether a run may have a replayed message and another one in a batch. Those must run
+// apart, because a signal that arrives after a turn would look like one that has waited for it.
 func mixesQuiet(b *batch.Batch) bool {
 	return b.NumGroups < b.Len && slices.ContainsFunc(b.Messages[:b.Len], func(m functions.Message) bool { return identity.IsQuiet(m.Ext) })
 }
 
-// publishOnWaking removes tags.Quiet from the timer that ends the run's suspension, if the run gets new input.
-func (r *run) publishOnWaking(b *batch.Batch, g *batch.Group) error {
-	d, head, isNew := r.driver, &r.machine.Run, false
-	if !d.Scope.Restored || head.Status != workflow.Running || !head.Suspended() && head.Attempts == 0 {
-		return nil
-	}
-	for at := g.First; at >= 0; at = b.Next[at] {
-		ext := b.Messages[at].Ext
-		isNew = isNew || !identity.IsQuiet(ext) && !onlyReads(string(abi.PseudoHeader(ext, abi.HeaderHandler)))
-	}
-	if !isNew {
-		return nil
-	}
-	entries := []statestore.Entry{d.Timers.Cancel(r.group, r.message.Target, r.message.Key, timerToken(0))}
-	if err := d.State.Read(d.Scope.Now, entries); err != nil || !entries[0].Present {
-		return err
-	}
-	var timer timers.Delayed
-	if e := entries[0]; timer.Parse(e.Key, e.Value) == nil && identity.IsQuiet(timer.Message.Ext) { // its firing reports damage
-		timer.Message.Ext = identity.Without(timer.Message.Ext, tags.Quiet)
-		e.Value = timer.AppendValue(nil)
-		d.effects.Writes = append(d.effects.Writes, e)
-	}
-	return nil
-}
-
-// publish makes the run's further output in this batch new.
-func (r *run) publish() {
-	if identity.IsQuiet(r.message.Ext) {
-		r.message.Ext = identity.Without(r.message.Ext, tags.Quiet)
-	}
-}
-
-// mark adds the identity of a signal or an update to its extensions. A new one may wait in the inbox
-// until replayed input lets the run handle it. For a further restore, it is unfinished until then.
-func (r *run) mark(ext []byte, m *functions.Message) []byte {
-	s := r.driver.Scope
-	if s.Report.Open && (s.Report.Skips && !identity.IsQuiet(m.Ext) || s.Era != "" && s.Era.In(m.Ext)) {
-		id := identity.Of(m)
-		r.driver.Output.Input.NoteID(id[:], inputlog.Unfinished)
-		return id.Append(identity.EraAfter(s.Report.Time).Append(ext))
-	}
-	if s.Plan.Job.RestorePoints.KeepInput && identity.Known(m) {
+// appendIdentity adds the identity of a signal or an update to its extensions.
+func (r *run) appendIdentity(ext []byte, m *functions.Message) []byte {
+	if r.driver.Scope.Plan.Job.RestorePoints.KeepInput && identity.Known(m) {
 		return identity.Of(m).Append(ext)
 	}
 	return ext
 }
 
+// Mark lets an event remember whether it is replayed or new, because it may wait in the inbox.
+func (r *run) Mark(event abi.Record) []byte {
+	s, ext := r.driver.Scope, event.Ext
+	if !s.Report.Skips || !s.Report.Exists(s.Now) || identity.EraAfter(s.Report.Time).In(ext) {
+		return ext
+	}
+	ext = identity.Without(ext, tags.Quiet)                           // a reset returns earlier events to the inbox
+	if identity.IsQuiet(r.message.Ext) && !r.isNewSleep(event.Step) { // a signal can end a sleep that is due
+		return functions.AppendExt(ext, tags.Quiet, nil)
+	}
+	return identity.EraAfter(s.Report.Time).Replace(ext)
+}
+
+// Waiting logs that an event is unfinished while it waits in the inbox, for a later restore.
+func (r *run) Waiting(event workflow.ID, waits bool) {
+	if !r.driver.Scope.Plan.Job.RestorePoints.KeepInput {
+		return
+	}
+	kind := inputlog.Finished
+	if waits {
+		kind = inputlog.Unfinished
+	}
+	e, err := workflow.ParseEntry(r.Get(event))
+	if id, known := r.turnOf(&e.Event); err == nil && known && !identity.IsQuiet(e.Event.Ext) {
+		r.driver.Output.Input.NoteStop(inputlog.Stop{Subject: id}, kind)
+	}
+}
+
+// setQuiet decides about the run's further output in this batch.
+func (r *run) setQuiet(quiet bool) {
+	switch ext := r.message.Ext; {
+	case quiet == identity.IsQuiet(ext):
+	case quiet:
+		r.message.Ext = functions.AppendExt(slices.Clip(ext), tags.Quiet, nil)
+	default:
+		r.message.Ext = identity.Without(ext, tags.Quiet)
+	}
+}
+
 // turn is the turn whose commands a run is applying.
 type turn struct {
 	entry  []byte        // in the journal
-	before uint32        // the run's steps
+	loaded uint32        // the run's steps before this batch
+	before uint32        // and before this turn
 	update inputlog.Stop // where an update had failed in it, or zero
+	quiet  bool          // what the turn was before it passed that place
 }
 
-// beginTurn takes the journal entry of a turn, before its commands are applied.
+// beginTurn takes the journal entry of a turn, before its commands are applied. An event from before the
+// restore follows the message that has woken the run, and one that has waited for a step follows that step.
 func (r *run) beginTurn(entry []byte) {
 	s, head := r.driver.Scope, &r.machine.Run
-	r.turn = turn{entry: entry, before: head.Steps}
-	if stop, found := s.Stops[inputlog.Subject{Run: head.ID}]; found && !stop.Ended && head.Steps >= stop.Steps {
-		r.pass(stop)
-	}
-	if s.Report.Time == 0 {
+	r.turn = turn{entry: entry, loaded: r.turn.loaded, before: head.Steps}
+	if s.Report.Time == 0 && len(s.Stops) == 0 {
 		return
 	}
 	e, _ := workflow.ParseEntry(entry) // the machine has just encoded it
-	if id := functions.Ext(e.Event.Ext, tags.Origin); id != nil && functions.Ext(e.Event.Ext, tags.Era) != nil {
-		r.driver.Output.Input.NoteID(id, inputlog.Finished)
-		if identity.EraAfter(s.Report.Time).In(e.Event.Ext) || s.Unfinished[string(id)] {
-			r.publish()
+	switch event := &e.Event; {
+	case identity.EraAfter(s.Report.Time).In(event.Ext):
+		r.setQuiet(false)
+	case identity.IsQuiet(event.Ext) && event.Step <= r.turn.loaded && s.Report.Skips && s.Report.Exists(s.Now):
+		r.setQuiet(true)
+	}
+	if head.Cancelled && identity.IsQuiet(r.message.Ext) && r.newlyCancelled() {
+		r.setQuiet(false)
+	}
+	if len(s.Stops) == 0 {
+		return
+	}
+	if stop, found := s.Stops[inputlog.Subject{Run: head.ID}]; found && !stop.Ended && head.Steps >= stop.Steps {
+		r.pass(stop)
+	}
+	if id, known := r.turnOf(&e.Event); known {
+		if stop, found := s.Stops[id]; stop.Ended {
+			r.turn.update, r.turn.quiet = stop, identity.IsQuiet(r.message.Ext)
+		} else if found {
+			r.pass(stop)
 		}
 	}
-	if len(s.Stops) > 0 {
-		if id, known := r.turnOf(&e.Event); known {
-			r.turn.update = s.Stops[id]
+}
+
+// newlyCancelled reports whether the run has handled a cancellation that came after the restore. What it
+// does from then on is no repeat, whichever event it handles.
+func (r *run) newlyCancelled() bool {
+	for n := r.machine.Run.Entries; n > 0; n-- {
+		if e, err := workflow.ParseEntry(r.Get(workflow.ID{Kind: workflow.Journal, Number: n - 1})); err == nil && e.Event.Kind == abi.RecordCancel {
+			return identity.EraAfter(r.driver.Scope.Report.Time).In(e.Event.Ext)
 		}
 	}
+	return false
 }
 
 // turnOf identifies a turn by its signal or update, or by the step whose result it handles.
 func (r *run) turnOf(event *abi.Record) (_ inputlog.Subject, known bool) {
-	run := r.machine.Run.ID
-	if origin := functions.Ext(event.Ext, tags.Origin); origin != nil {
-		return inputlog.Subject{Run: run, Turn: functions.Hash(origin)}, true
+	if origin := functions.Ext(event.Ext, tags.Origin); origin != nil { // it can precede the run's start
+		return inputlog.Subject{Turn: functions.Hash(origin)}, true
 	}
 	position := r.machine.Position(event.Step)
-	return inputlog.Subject{Run: run, Turn: position}, position != 0
+	if event.Kind == abi.RecordStart {
+		position = math.MaxUint64
+	}
+	return inputlog.Subject{Run: r.machine.Run.ID, Turn: position}, position != 0
 }
 
 // endUpdate takes the result of an update. If its handler has failed, it logs where, for a later restore.
 func (r *run) endUpdate(update int64, result *abi.Record) {
-	d, failedBefore := r.driver, r.turn.update
+	d, before, failed := r.driver, r.turn.update, result.Flags&abi.FlagFailed != 0
 	r.turn.update = inputlog.Stop{}
-	if result.Flags&abi.FlagFailed == 0 {
-		if failedBefore.Turn != 0 {
-			r.pass(failedBefore)
-		}
-		return
+	if before.Turn != 0 && !failed {
+		r.pass(before)
 	}
-	if !d.Scope.Plan.Job.RestorePoints.KeepInput || identity.IsQuiet(r.message.Ext) {
-		return
-	}
-	e, _ := workflow.ParseEntry(r.turn.entry) // there is none if the run refuses the update before any turn
-	if slices.ContainsFunc(e.Commands, func(c workflow.Command) bool { return c.Kind == abi.RecordAnswer && c.Time == update }) {
-		if id, known := r.turnOf(&e.Event); known {
-			d.Output.Input.NoteStop(inputlog.Stop{Subject: id, Steps: r.machine.Run.Steps - r.turn.before}, inputlog.Unfinished)
+	if failed && d.Scope.Plan.Job.RestorePoints.KeepInput && !identity.IsQuiet(r.message.Ext) {
+		e, _ := workflow.ParseEntry(r.turn.entry) // there is none if the run refuses the update before any turn
+		at := slices.IndexFunc(e.Commands, func(c workflow.Command) bool { return c.Kind == abi.RecordAnswer && c.Time == update })
+		if id, known := r.turnOf(&e.Event); known && at >= 0 {
+			stop := inputlog.Stop{Subject: id, Steps: r.machine.Run.Steps - r.turn.before, Ended: true}
+			stop.Followed = slices.ContainsFunc(e.Commands[at:], func(c workflow.Command) bool { return c.Step > r.machine.Run.Steps })
+			d.Output.Input.NoteStop(stop, inputlog.Unfinished)
 		}
+	}
+	if before.Followed {
+		r.setQuiet(r.turn.quiet)
 	}
 }
 
@@ -144,7 +166,7 @@ func (r *run) reach(step uint32) {
 }
 
 func (r *run) pass(stop inputlog.Stop) {
-	r.publish()
+	r.setQuiet(false)
 	if r.passed != stop {
 		r.passed = stop
 		r.driver.Output.Input.NoteStop(stop, inputlog.Finished)

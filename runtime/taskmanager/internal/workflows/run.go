@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"math"
 	"math/rand/v2"
-	"strconv"
 
 	"github.com/weir-run/weir/functions"
 	"github.com/weir-run/weir/internal/base/endpointurl"
@@ -19,7 +18,6 @@ import (
 	"github.com/weir-run/weir/runtime/taskmanager/internal/outbound"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/plan"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/scratch"
-	"github.com/weir-run/weir/runtime/taskmanager/internal/timers"
 	"github.com/weir-run/weir/sdk/abi"
 	"github.com/weir-run/weir/sdk/workflow"
 	"github.com/weir-run/weir/statestore"
@@ -51,6 +49,7 @@ type run struct {
 	dryRun    bool                   // this batch has no input but dry runs of repairs
 	stopped   inputlog.Stop          // before this batch
 	passed    inputlog.Stop          // in this batch
+	missed    []missedSleep          // that the last turn has begun
 	turn      turn                   // the last one in this batch
 	unmoved   error                  // why a resume in this batch has left the run on its code
 }
@@ -199,75 +198,6 @@ func (r *run) Apply(id uint64, c *abi.Record) {
 	if err := d.effects.Apply(m, op, m.Time); err != nil {
 		d.err = err
 	}
-}
-
-func (r *run) SetTimer(run uint64, step uint32, due int64) {
-	d, m := r.driver, &r.message
-	d.ext = stepresult.AppendStep(d.ext[:0], run, step, 0, 0)
-	if c := &d.Scope.CatchUp; step == 0 && c.Awaits(m.Ext) {
-		c.Alarms = max(c.Alarms, due)
-	}
-	switch {
-	case d.Scope.Secret == nil:
-	case step == 0 && (due <= d.Scope.Now || d.Scope.HeldAt != 0): // the run only yields or backs off, which a replay must not prolong
-		d.ext, due = identity.Inherit(d.ext, m.Ext), d.Scope.Held(due)
-	case step == 0: // it stands for the inputs that the run has not handled
-		d.ext = identity.Inherit(inputlog.AppendDelay(d.ext, due-d.Scope.Now), m.Ext)
-	default:
-		d.ext = identity.InheritEra(inputlog.AppendDelay(d.ext, due-d.Scope.Now), m.Ext)
-		if d.Scope.Plan.Job.RestorePoints.KeepInput {
-			d.ext = inputlog.AppendSleep(d.ext, run, r.machine.Position(step))
-		}
-	}
-	d.ext = d.effects.AppendTrail(d.ext, m, m.Key, true)
-	now := max(d.Scope.Now, r.machine.Run.Updated)
-	if step != 0 && due > now && due <= now+timers.NapMillis {
-		d.ext = d.Scope.CatchUp.Inherit(d.ext, m.Ext)
-	}
-	entry := d.Timers.Schedule(r.group, &timers.Delayed{Due: due, Token: timerToken(step), Message: functions.Message{
-		Target: m.Target, Sender: m.Target, Kind: functions.KindSend, Time: m.Time, Key: m.Key, SenderKey: m.Key, Ext: d.Tracer.Sent(m, d.ext),
-	}})
-	d.effects.Writes = append(d.effects.Writes, entry)
-	if step != 0 {
-		d.Timers.Recent.Add(&entry, now, due, d.Scope.CatchUp.Awaits(d.ext))
-	}
-	if due > now { // otherwise it may stand for a deadline that passed during a pause
-		d.Timers.Paused().Exempt(m.Key, &entry, due)
-	}
-}
-
-// Resumes reports whether a timer only continues a run or a query that was postponed. Other timers of
-// a run are the ends of its sleeps and timeouts.
-func Resumes(d *timers.Delayed) bool {
-	if step := functions.Ext(d.Message.Ext, tags.Step); len(step) == stepresult.TagBytes {
-		_, result := stepresult.Parse(&d.Message, step)
-		return result.Step == 0
-	}
-	return d.IsTimer() && held.Caller(&d.Message) != nil
-}
-
-// Sleeps returns the names of the timers that a key's run waits for.
-func (d *Driver) Sleeps(function uint16, key []byte) (names [][]byte, _ error) {
-	if all := d.Scope.Plan.Functions; int(function) >= len(all) || !all[function].HasRuns {
-		return nil, nil
-	}
-	head, err := d.readHead(function, key)
-	for _, p := range head.Open {
-		if p.Kind == abi.RecordSleep {
-			timer := timers.Delayed{Message: functions.Message{Sender: function, SenderKey: key}, Token: timerToken(p.Step)}
-			names = append(names, timer.AppendKey(nil))
-		}
-	}
-	return names, err
-}
-
-func (r *run) CancelTimer(step uint32) {
-	d := r.driver
-	d.effects.Writes = append(d.effects.Writes, d.Timers.Cancel(r.group, r.message.Target, r.message.Key, timerToken(step)))
-}
-
-func timerToken(step uint32) []byte {
-	return strconv.AppendUint(append(make([]byte, 0, 16), "step "...), uint64(step), 10)
 }
 
 func (r *run) CancelChild(run uint64, p *workflow.Pending) {
