@@ -89,7 +89,10 @@ func registry() *sideJob {
 			job.Services = []functions.Service{{ID: notaryID, URL: "http://notary.invalid", Timeout: time.Minute, Concurrency: 16, Retry: functions.Retry{Attempts: 1}}}
 			job.RestorePoints = functions.RestorePoints{Every: time.Second, KeepFor: 1000 * time.Hour, KeepInput: true}
 		},
-		committed: (*world).noteRegistry, tend: (*world).completeDeeds,
+		committed: (*world).noteRegistry,
+		tend: func(w *world, ctx context.Context, jobs *jobmanager.Manager) error {
+			return w.completeHeld(ctx, jobs, registryJob)
+		},
 	}
 }
 
@@ -192,10 +195,17 @@ func (w *world) undoRegistry() bool {
 	if !w.established() || !w.idle() || !slices.ContainsFunc(c.keys(), func(key string) bool { return len(c.values[key]) > 1 }) {
 		return false
 	}
+	var request jobmanager.RestoreRequest
+	request.RepeatedOutput, w.registry.undoAt = replayplan.Publish, time.Now()
+	w.undoToOldPoint(registryJob, request)
+	return true
+}
+
+// undoToOldPoint restores a side job to one of its older points.
+func (w *world) undoToOldPoint(job string, request jobmanager.RestoreRequest) {
 	p, choice := w.front.Load(), w.random.IntN(3)
-	w.registry.undoAt = time.Now()
-	w.wishFor("undo the registry", func(ctx context.Context, jobs *jobmanager.Manager) error {
-		list, err := jobs.RestorePoints(ctx, registryJob)
+	w.wishFor("undo the "+job, func(ctx context.Context, jobs *jobmanager.Manager) error {
+		list, err := jobs.RestorePoints(ctx, job)
 		if err := p.after("undo", err); err != nil || len(list.Points) == 0 {
 			return err
 		}
@@ -204,18 +214,16 @@ func (w *world) undoRegistry() bool {
 			numbers = append(numbers, point.Checkpoint)
 		}
 		slices.Sort(numbers)
-		request := jobmanager.RestoreRequest{At: fmt.Sprint(numbers[choice*choice%len(numbers)])}
-		request.RepeatedOutput = replayplan.Publish
-		_, err = jobs.Restore(ctx, registryJob, request)
+		request.At = fmt.Sprint(numbers[choice*choice%len(numbers)])
+		_, err = jobs.Restore(ctx, job, request)
 		return err
 	})
-	return true
 }
 
-// completeDeeds completes the calls that have been held for longer than their deadlines.
-func (w *world) completeDeeds(ctx context.Context, jobs *jobmanager.Manager) error {
+// completeHeld completes a job's calls that have been held for longer than the deadline of a deed.
+func (w *world) completeHeld(ctx context.Context, jobs *jobmanager.Manager, job string) error {
 	p := w.front.Load()
-	calls, err := jobs.HeldCalls(ctx, registryJob, replayplan.CallFilter{}, 100)
+	calls, err := jobs.HeldCalls(ctx, job, replayplan.CallFilter{}, 100)
 	var ids []string
 	for i := range calls.Held {
 		if time.Since(calls.Held[i].HeldAt) > registryDeadline+time.Second {
@@ -227,7 +235,7 @@ func (w *world) completeDeeds(ctx context.Context, jobs *jobmanager.Manager) err
 			return err
 		}
 		decision := replayplan.CallDecision{Action: replayplan.Complete, CallResponse: replayplan.CallResponse{Status: http.StatusOK}}
-		_, err = jobs.DecideCalls(ctx, registryJob, replayplan.CallFilter{IDs: []string{id}}, decision, "sim")
+		_, err = jobs.DecideCalls(ctx, job, replayplan.CallFilter{IDs: []string{id}}, decision, "sim")
 	}
 	return err
 }

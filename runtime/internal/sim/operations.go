@@ -157,6 +157,12 @@ func sideOperations() []operation {
 		{name: "registryUndos", percent: 100, needs: []string{"entries"}, times: [2]int{1, 3}, do: (*world).undoRegistry,
 			paths: []string{"requests kept their order", "timer waited for a held call", "timer waited for another key's call", "timer kept its place", "report named a key"}},
 		{name: "registryRestarts", percent: 50, needs: []string{"entries"}, times: [2]int{1, 3}, do: disturb(registryJob)},
+
+		{name: "stories", percent: 8, job: gazette(), times: [2]int{5, 12}, do: onceEstablished((*world).writeStory), offline: true, weight: 2,
+			excludes: append(slices.Clip(heavy), "older"), ownModel: true, prepare: (*plan).prepareSideJob, complete: (*world).gazetteComplete, judge: (*world).judgeGazette},
+		{name: "gazetteFixes", percent: 70, needs: []string{"stories"}, times: [2]int{1, 1}, do: (*world).fixGazette, weight: 2},
+		{name: "gazetteUndos", percent: 100, needs: []string{"stories"}, times: [2]int{1, 4}, do: (*world).undoGazette, paths: []string{"restore that skips output"}},
+		{name: "gazetteRestarts", percent: 50, needs: []string{"stories"}, times: [2]int{1, 3}, do: disturb(gazetteJob)},
 	}
 }
 

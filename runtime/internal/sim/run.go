@@ -58,7 +58,7 @@ func newWorld(options Options, drawn plan, random *rand.Rand) *world {
 	w.states = new(functions.Dictionary).Extend(w.job(1, 1)).States
 	w.byPart = make([][]history.Input, MaxPartitions)
 	w.logs = newLogs(w.plan.partitions, readingsTopic, workload.Inputs, workload.Effects, workload.Acks, Copies, Orders, Journal, Dead, samplesTopic, totalsTopic,
-		parcelsTopic, receiptsTopic, returnsTopic, sideTopic, depositsTopic, purchasesTopic, invoicesTopic, registryTopic, startsTopic, ticketsTopic, tabsTopic, postingsTopic, pagesTopic, site(0), site(1))
+		parcelsTopic, receiptsTopic, returnsTopic, sideTopic, depositsTopic, purchasesTopic, invoicesTopic, registryTopic, gazetteTopic, startsTopic, ticketsTopic, tabsTopic, postingsTopic, pagesTopic, site(0), site(1))
 	w.logs.published = w.leaves
 	w.disk = w.newDisk()
 	w.manifests.world = w

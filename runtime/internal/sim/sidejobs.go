@@ -18,7 +18,7 @@ import (
 )
 
 const (
-	// sideTopic takes the output and dead letters of all side jobs. No check reads it.
+	// sideTopic takes the output and dead letters of all side jobs. Only the gazette checks it.
 	sideTopic = "sim-side"
 	// sideState is the only state of a side job's functions.
 	sideState = "value"

@@ -132,6 +132,7 @@ type world struct {
 	wallets     walletModel
 	invoices    invoiceModel
 	registry    registryModel
+	gazette     gazetteModel
 	bank        *bank
 	backups     backupModel
 	code        codeModel
