@@ -219,3 +219,52 @@ func TestARestartAfterADecisionDoesNotPauseAParentAgain(t *testing.T) {
 		r.has("bob", "s")
 	})
 }
+
+// A delayed signal is due just before the timeout, but an outage makes it arrive after that.
+func TestASleepThatASignalHasEndedEndsThereAgain(t *testing.T) {
+	deadlineTest(t, func(r *replayer) {
+		r.Modules["flow"] = flowDiary(func(run *guests.Run) abi.Record {
+			signal := guests.Command(abi.RecordSend, "t/flow#signal.go", run.Key, "")
+			signal.Time = 59_000
+			run.Step(signal)
+			run.Step(guests.Sleep(59_500)) // a key fires one timer at a time
+			_, inTime := signalBefore(run, guests.Sleep(60_000))
+			publish(run, map[bool]string{true: "i", false: "n"}[inTime])
+			return guests.End(run.Do(guests.Wait("never")))
+		}, nil)
+		r.deploy("flow", 1)
+		r.point = r.keep()
+		r.write("bob", "flow")
+		r.crash()
+		for range 2 {
+			r.has("bob", "n")
+			r.published("n")
+			r.undo()
+		}
+	})
+}
+
+func TestAKeyWhoseRunHadExpiredGetsItsSecondRunAgain(t *testing.T) {
+	deadlineTest(t, func(r *replayer) {
+		r.Modules["flow"] = flowDiary(func(run *guests.Run) abi.Record {
+			publish(run, "r")
+			return guests.Return("")
+		}, nil)
+		r.compatibility(functions.Release070)
+		adjust := r.adjust
+		r.adjust = func(job *functions.Job) {
+			adjust(job)
+			job.Workflows.Retention = time.Minute
+		}
+		r.deploy("flow", 2)
+		r.point = r.keep()
+		r.write("bob", "flow flow")
+		time.Sleep(2 * time.Minute)
+		r.write("bob", "flow")
+		for range 2 {
+			r.has("bob", "rr")
+			r.published("rr")
+			r.undo()
+		}
+	})
+}

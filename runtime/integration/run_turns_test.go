@@ -172,7 +172,7 @@ func TestANewCancellationPublishesWhatTheRunDoesAfterAHeldCall(t *testing.T) {
 	})
 }
 
-// The update fails, and the body continues in its turn. The fixed update begins a sleep, which a signal ends.
+// The update fails, and the body continues in its turn. The fixed update also begins a sleep.
 func TestAFixedUpdatePublishesOnlyItsOwnSteps(t *testing.T) {
 	deadlineTest(t, func(r *replayer) {
 		var fixed atomic.Bool
@@ -197,7 +197,7 @@ func TestAFixedUpdatePublishesOnlyItsOwnSteps(t *testing.T) {
 		r.write("bob", "flow#signal.note")
 		fixed.Store(true)
 		r.undo()
-		r.has("bob", "fbzn")
+		r.has("bob", "fbnz")
 		r.published("bnfz")
 	})
 }

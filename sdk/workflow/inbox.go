@@ -92,7 +92,7 @@ func (m *Machine) endSleep(p *Pending) {
 // endDueSleeps keeps an input from overtaking a deadline whose timer has not fired, as after an outage.
 func (m *Machine) endDueSleeps() {
 	r := &m.Run
-	if m.CatchingUp {
+	if m.CatchingUp || m.TimersDecide {
 		return
 	}
 	for i := range r.Open {

@@ -99,6 +99,8 @@ type Machine struct {
 	// CatchingUp says that inputs are late because of an outage or a held call. They precede every
 	// deadline, even one that is in the past when the run sets it.
 	CatchingUp bool
+	// TimersDecide says that a sleep which is due waits for its timer, instead of ending before the next signal.
+	TimersDecide bool
 
 	Config Config
 	Run    Run

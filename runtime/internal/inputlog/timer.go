@@ -15,9 +15,9 @@ import (
 //   - its cause and its delay. The cause is the timer's origin, or the step number of a workflow's sleep.
 //   - its cause and the shortest delay, which a timer for a fixed time gets after that time.
 //   - its position, if both are sleeps that have one. Equal delays of one step then mean nothing.
-//   - its run and its due time, if both are such sleeps, and the run sees its original clock.
+//   - its run, and is due by then, if both are such sleeps and the run sees its original clock.
 
-// sameDueMillis is the precision of that clock.
+// sameDueMillis is how far that clock can be ahead. It is behind by as long as an input first waited in a queue.
 const sameDueMillis = 500
 
 // AppendDelay adds tags.Delay to the extensions of a timer.
@@ -113,10 +113,10 @@ func (e *Entry) IsTimer(d *delayed.Entry) bool {
 	})
 }
 
-// Distance returns how far the due time of a sleep is from that of a firing, and whether that makes it the same.
+// Distance returns how far the due time of a sleep is from that of a firing, and whether it can be the same.
 func (e *Entry) Distance(d *delayed.Entry) (millis int64, same bool) {
 	sleep, millis := functions.Ext(d.Message.Ext, tags.Sleep), max(d.Due-e.Message.Time, e.Message.Time-d.Due)
-	return millis, e.IsSleep() && bytes.HasPrefix(sleep, e.Message.SenderKey[:8]) && millis <= sameDueMillis
+	return millis, e.IsSleep() && bytes.HasPrefix(sleep, e.Message.SenderKey[:8]) && d.Due <= e.Message.Time+sameDueMillis
 }
 
 // RepeatsDelay reports whether d has either a delay or the shortest.

@@ -5,6 +5,7 @@ import (
 	"github.com/weir-run/weir/runtime/taskmanager/internal/items"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/remote"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/steps"
+	"github.com/weir-run/weir/runtime/taskmanager/internal/timers"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/windows"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/workflows"
 )
@@ -101,6 +102,7 @@ func (x *Executor) Chain() *steps.Chain {
 func (x *Executor) workflowDriver() *workflows.Driver {
 	if x.workflows == nil {
 		x.workflows = workflows.New(x.effects, x.guest)
+		x.workflows.FiredEarly = func(name []byte, d *timers.Delayed) error { return x.noteFired(name, d, d.Due) }
 	}
 	return x.workflows
 }

@@ -36,7 +36,7 @@ type Executor struct {
 	effects.Task
 	Shares Shares
 	// Fired, if set, gets each processing-time timer that fires, with its key in the state.
-	Fired func(name []byte, d *timers.Delayed)
+	Fired func(name []byte, d *timers.Delayed, at int64)
 	// Erased, if set, reports whether a replay must drop a message.
 	Erased func(*functions.Message) bool
 	Remote *remote.Dispatcher // nil unless the job has endpoints

@@ -71,7 +71,7 @@ func (x *Executor) Fire(from *timers.Index, alarms []timers.Alarm) (batched bool
 			from.Requeue(alarms[f.Alarm:])
 			break
 		}
-		if err := x.noteFired(e.Key, &d); err != nil {
+		if err := x.noteFired(e.Key, &d, x.Scope.Now); err != nil {
 			return false, err
 		}
 		if b == nil {

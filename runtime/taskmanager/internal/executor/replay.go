@@ -93,6 +93,9 @@ func (x *Executor) chooseTimer(e *inputlog.Entry, d *timers.Delayed, names [][]b
 	if err := x.State.Read(x.Scope.Now, entries); err != nil {
 		return nil, err
 	}
+	for i := range entries { // a further read invalidates them
+		entries[i].Value = bytes.Clone(entries[i].Value)
+	}
 	nearest := int64(math.MaxInt64)
 	for i, entry := range entries {
 		var timer timers.Delayed
@@ -104,7 +107,11 @@ func (x *Executor) chooseTimer(e *inputlog.Entry, d *timers.Delayed, names [][]b
 			return entries[i : i+1], nil
 		}
 		if distance, same := e.Distance(&timer); byDue && same && distance < nearest {
-			*d, chosen, nearest = timer, entries[i:i+1], distance
+			if _, missed, err := x.Calls.Holds.Missed(entry.Key, &timer); err != nil {
+				return nil, err
+			} else if !missed && !timer.FiredBefore() { // otherwise it repeats an earlier firing
+				*d, chosen, nearest = timer, entries[i:i+1], distance
+			}
 		}
 	}
 	return chosen, nil
@@ -112,11 +119,11 @@ func (x *Executor) chooseTimer(e *inputlog.Entry, d *timers.Delayed, names [][]b
 
 // noteFired keeps a firing. If a replay has passed the timer's place while it waited for a service call,
 // the timer fires here, and its output is a repeat.
-func (x *Executor) noteFired(name []byte, d *timers.Delayed) error {
+func (x *Executor) noteFired(name []byte, d *timers.Delayed, at int64) error {
 	if x.Fired == nil || d.Event {
 		return nil
 	}
-	x.Fired(name, d)
+	x.Fired(name, d, at)
 	if !x.Scope.Report.Skips || identity.IsQuiet(d.Message.Ext) || workflows.Resumes(d) {
 		return nil
 	}

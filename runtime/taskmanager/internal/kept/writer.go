@@ -196,10 +196,10 @@ func (w *Writer) KeepFetch(source string, route *plan.Route, fetch *router.Fetch
 }
 
 // keepTimer keeps the place of a timer among the input. Windows compare their timers with the clock.
-func (w *Writer) keepTimer(name []byte, d *delayed.Entry) {
+func (w *Writer) keepTimer(name []byte, d *delayed.Entry, at int64) {
 	if functions.Ext(d.Message.Ext, tags.WindowTimer) == nil {
 		w.entry.SetTimer(name, d)
-		w.keep(&w.entry)
+		w.keepAt(&w.entry, w.keptNow()-max(w.Scope.Now-at, 0))
 	}
 }
 
@@ -247,9 +247,12 @@ func (w *Writer) KeepProgress() {
 }
 
 // keep adds an entry together with what preceded it, so that a replay can wait for the same.
-func (w *Writer) keep(e *inputlog.Entry) {
+func (w *Writer) keep(e *inputlog.Entry) { w.keepAt(e, w.keptNow()) }
+
+// keepAt can place an entry before others of its checkpoint.
+func (w *Writer) keepAt(e *inputlog.Entry, at int64) {
 	w.KeepProgress()
-	e.Accepted = w.keptNow()
+	e.Accepted = at
 	e.Flags |= inputlog.Idle.If(!w.Calls.Awaits(e.Message.Key)) | e.CatchUpFlag().If(w.Scope.CatchUp.Active)
 	w.Output.Input.Add(e)
 	e.Message = functions.Message{Ext: e.Message.Ext} // it must not retain a large body

@@ -2,7 +2,6 @@ package workflows
 
 import (
 	"errors"
-	"slices"
 	"strconv"
 
 	"github.com/weir-run/weir/functions"
@@ -14,7 +13,6 @@ import (
 	"github.com/weir-run/weir/runtime/taskmanager/internal/batch"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/timers"
 	"github.com/weir-run/weir/sdk/abi"
-	"github.com/weir-run/weir/sdk/workflow"
 	"github.com/weir-run/weir/statestore"
 )
 
@@ -25,6 +23,7 @@ import (
 func (r *run) setClock(b *batch.Batch, g *batch.Group) {
 	s, m := r.driver.Scope, &r.machine
 	late := r.pause.stored && s.Report.Open || r.driver.Timers.Paused().Affects(r.message.Key)
+	m.TimersDecide = late || s.BackdatesRuns()
 	if !s.BackdatesRuns() {
 		m.Now, m.HeldAt, m.CatchingUp = s.Now, s.HeldAt, (s.CatchUp.Active || late) && s.HeldAt == 0
 		return
@@ -47,9 +46,9 @@ func (r *run) SetTimer(run uint64, step uint32, due int64) {
 	case step == 0 && d.Scope.HeldAt != 0: // the run only yields or backs off, which a replay must not prolong
 		d.ext, due = identity.Inherit(d.ext, m.Ext), d.Scope.Held(due)
 	case step == 0: // it stands for the inputs that the run has not handled
-		d.ext = identity.Inherit(inputlog.AppendDelay(d.ext, due-r.machine.Now), m.Ext)
+		d.ext = identity.Inherit(inputlog.AppendDelay(d.ext, due-r.machine.Run.Updated), m.Ext)
 	default:
-		d.ext = identity.InheritEra(inputlog.AppendDelay(d.ext, due-r.machine.Now), m.Ext)
+		d.ext = identity.InheritEra(inputlog.AppendDelay(d.ext, due-r.machine.Run.Updated), m.Ext)
 		if d.Scope.Plan.Job.RestorePoints.KeepInput {
 			d.ext = inputlog.AppendSleep(d.ext, run, r.machine.Position(step))
 		}
@@ -105,17 +104,21 @@ func (d *Driver) Sleeps(function uint16, key []byte) (names [][]byte, newest uin
 	return names, newest, err
 }
 
-// isNewSleep reports whether a step is a sleep that new work has begun, and whose timer is still set.
-func (r *run) isNewSleep(step uint32) bool {
+// fireEarly takes the place of the timer of a sleep that ends before a signal, and reports whether that
+// is a repeat. In a replay, only a sleep that was overdue at the restore point can end so.
+func (r *run) fireEarly(step uint32) (quiet bool) {
 	d := r.driver
-	if !slices.ContainsFunc(r.machine.Run.Open, func(p workflow.Pending) bool { return p.Step == step && p.Kind == abi.RecordSleep }) {
-		return false
+	if d.Scope.HeldAt != 0 || !d.Scope.Plan.Job.RestorePoints.KeepInput {
+		return identity.IsQuiet(r.message.Ext)
 	}
 	var timer timers.Delayed
 	entries := []statestore.Entry{d.Timers.Cancel(r.group, r.message.Target, r.message.Key, timerToken(step))}
 	err := d.State.Read(d.Scope.Now, entries)
+	if e := &entries[0]; err == nil && e.Present && timer.Parse(e.Key, e.Value) == nil { // otherwise it has just fired
+		err = d.FiredEarly(e.Key, &timer)
+	}
 	d.err = errors.Join(d.err, err)
-	return err == nil && entries[0].Present && timer.Parse(entries[0].Key, entries[0].Value) == nil && inputlog.IsNew(&timer, d.Scope.Report.Time)
+	return identity.IsQuiet(timer.Message.Ext)
 }
 
 // missedSleep is a sleep that a run begins only after the replay has passed its first end.

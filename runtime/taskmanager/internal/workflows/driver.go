@@ -21,6 +21,7 @@ import (
 	"github.com/weir-run/weir/runtime/taskmanager/internal/output"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/plan"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/scratch"
+	"github.com/weir-run/weir/runtime/taskmanager/internal/timers"
 	"github.com/weir-run/weir/sdk/abi"
 	"github.com/weir-run/weir/sdk/workflow"
 	"github.com/weir-run/weir/statestore"
@@ -44,6 +45,9 @@ const (
 // rollbacks and rescaling need nothing from the Driver.
 type Driver struct {
 	effects.Task
+	// FiredEarly gets the timer of a sleep that a signal has ended, and can add tags.Quiet to it.
+	FiredEarly func(name []byte, d *timers.Delayed) error
+
 	effects *effects.Applier
 	guest   *guest.Runner
 	inputs  batch.Batch         // the messages that Take has taken
@@ -199,6 +203,10 @@ func (d *Driver) load(b *batch.Batch) error {
 			return err
 		}
 		r.setClock(b, &b.Groups[i])
+		if head := &r.machine.Run; r.finished && d.Scope.BackdatesRuns() && head.Expires <= r.machine.Now { // the replay holds all expiry
+			r.machine.Purge()
+			r.finished, r.stopped = false, inputlog.Stop{}
+		}
 	}
 	return nil
 }

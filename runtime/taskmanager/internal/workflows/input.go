@@ -78,6 +78,8 @@ func (r *run) receive(m *functions.Message) (err error) {
 			return nil
 		}
 	default:
+		r.signalled = true
+		defer func() { r.signalled = false }()
 		switch prefix, name := functions.SplitWorkflowHandler(handler); prefix {
 		case functions.WorkflowQuery:
 			r.querying = append(r.querying, m)

@@ -32,12 +32,15 @@ func (r *run) appendIdentity(ext []byte, m *functions.Message) []byte {
 
 // Mark lets an event remember whether it is replayed or new, because it may wait in the inbox.
 func (r *run) Mark(event abi.Record) []byte {
-	s, ext := r.driver.Scope, event.Ext
+	s, ext, quiet := r.driver.Scope, event.Ext, identity.IsQuiet(r.message.Ext)
+	if r.signalled && event.Step != 0 {
+		quiet = r.fireEarly(event.Step)
+	}
 	if !s.Report.Skips || !s.Report.Exists(s.Now) || identity.EraAfter(s.Report.Time).In(ext) {
 		return ext
 	}
-	ext = identity.Without(ext, tags.Quiet)                           // a reset returns earlier events to the inbox
-	if identity.IsQuiet(r.message.Ext) && !r.isNewSleep(event.Step) { // a signal can end a sleep that is due
+	ext = identity.Without(ext, tags.Quiet) // a reset returns earlier events to the inbox
+	if quiet {
 		return functions.AppendExt(ext, tags.Quiet, nil)
 	}
 	return identity.EraAfter(s.Report.Time).Replace(ext)
@@ -90,8 +93,8 @@ func (r *run) beginTurn(entry []byte) {
 	switch event := &e.Event; {
 	case identity.EraAfter(s.Report.Time).In(event.Ext):
 		r.setQuiet(false)
-	case identity.IsQuiet(event.Ext) && event.Step <= r.turn.loaded && s.Report.Skips && s.Report.Exists(s.Now):
-		r.setQuiet(true)
+	case event.Step <= r.turn.loaded:
+		r.setQuiet(identity.IsQuiet(r.input.Ext) || identity.IsQuiet(event.Ext) && s.Report.Skips && s.Report.Exists(s.Now))
 	}
 	if head.Cancelled && identity.IsQuiet(r.message.Ext) && r.newlyCancelled() {
 		r.setQuiet(false)

@@ -44,6 +44,7 @@ type run struct {
 	finished  bool                   // before this batch
 	turns     int                    // in this batch
 	caughtUp  uint32                 // the length of the journal after the inputs of this batch
+	signalled bool                   // the machine is taking a signal or an update
 	activated bool                   // in this batch
 	trapped   bool                   // in this batch; the smaller calls that follow must finish the replay
 	dryRun    bool                   // this batch has no input but dry runs of repairs
