@@ -78,22 +78,27 @@ func (r *run) receive(m *functions.Message) (err error) {
 			return nil
 		}
 	default:
-		r.signalled = true
-		defer func() { r.signalled = false }()
-		switch prefix, name := functions.SplitWorkflowHandler(handler); prefix {
-		case functions.WorkflowQuery:
-			r.querying = append(r.querying, m)
-			return nil
-		case functions.WorkflowUpdate:
-			return r.update(m, name, r.appendIdentity(d.ext, m))
-		default:
-			return r.acknowledge(m, r.signal(m, name, r.appendIdentity(d.ext, m)))
-		}
+		return r.receiveNamed(m, handler)
 	}
 	if errors.Is(err, workflow.ErrFinished) && !held.AwaitsReply(m) {
 		return nil // unlike a late signal, this loses no data
 	}
 	return r.acknowledge(m, err)
+}
+
+// receiveNamed takes a query, an update or a signal, whose visible extensions are in Driver.ext.
+func (r *run) receiveNamed(m *functions.Message, handler string) error {
+	r.signalled = true
+	defer func() { r.signalled = false }()
+	switch prefix, name := functions.SplitWorkflowHandler(handler); prefix {
+	case functions.WorkflowQuery:
+		r.querying = append(r.querying, m)
+		return nil
+	case functions.WorkflowUpdate:
+		return r.update(m, name, r.appendIdentity(r.driver.ext, m))
+	default:
+		return r.acknowledge(m, r.signal(m, name, r.appendIdentity(r.driver.ext, m)))
+	}
 }
 
 // start returns an error if the run refuses m.
