@@ -85,6 +85,7 @@ func TestARestoreDoesNotMoveTheDeadlineOfARun(t *testing.T) {
 func TestSignalsThatAnOutageHasDelayedAreInTimeInAReplayToo(t *testing.T) {
 	auctionTest(t, 3, func(r *replayer) {
 		r.write("bob", "flow")
+		r.write("ann", "a") // its checkpoint has the start of the run
 		r.Crash()
 		r.write("bob", "+flow#signal.go +flow#signal.go +flow#signal.go")
 		time.Sleep(time.Hour)
@@ -235,6 +236,7 @@ func TestASleepThatASignalHasEndedEndsThereAgain(t *testing.T) {
 		r.deploy("flow", 1)
 		r.point = r.keep()
 		r.write("bob", "flow")
+		r.write("ann", "a") // its checkpoint has the start of the run
 		r.crash()
 		for range 2 {
 			r.has("bob", "n")
