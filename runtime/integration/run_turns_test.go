@@ -197,7 +197,7 @@ func TestAFixedUpdatePublishesOnlyItsOwnSteps(t *testing.T) {
 		r.write("bob", "flow#signal.note")
 		fixed.Store(true)
 		r.undo()
-		r.has("bob", "fbnz")
+		r.has("bob", "fbzn")
 		r.published("bnfz")
 	})
 }

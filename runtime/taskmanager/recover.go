@@ -92,9 +92,13 @@ func (s *startup) readReplay(ctx context.Context) (err error) {
 			return fmt.Errorf("read the input to replay: %w", err)
 		}
 	}
+	times, err := inputlog.ReadTimes(ctx, &s.worker.storage, m)
+	if err != nil {
+		return fmt.Errorf("read the times of workflow runs in checkpoint %d: %w", m.Number, err)
+	}
 	answers, stops := s.replay.Answers(), inputlog.Stops(work)
 	for _, t := range s.worker.tasks {
-		t.scope.Answers, t.scope.Untimed = answers, s.replay.Untimed
+		t.scope.Answers, t.scope.Times, t.scope.Untimed = answers, times, s.replay.Untimed
 		if t.scope.Report.NeedsEra() {
 			t.scope.Era = identity.EraAfter(m.RestoredAt)
 		}

@@ -24,6 +24,9 @@ func (m *Machine) commit(commands []abi.Record) error {
 	if err != nil && !stranded {
 		return err
 	}
+	if m.noteTurn(); m.Past != nil {
+		defer m.backdate()()
+	}
 	m.Host.Put(ID{Journal, m.Run.Entries}, value, 0)
 	m.Run.Entries++
 	m.journaled(size)

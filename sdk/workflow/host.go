@@ -55,6 +55,9 @@ type Tracker interface {
 	Mark(event abi.Record) []byte
 	// Waiting is called after an event was stored for a later batch, and with false before it is deleted.
 	Waiting(event ID, waits bool)
+	// Took is called before a turn has any effect. received is the time at which its event entered the inbox.
+	// place is its arrival, or for a sleep, that of the last event that has overtaken it.
+	Took(event *abi.Record, received, place int64)
 }
 
 // Warner is a [Host] that reports the warnings of docs/reference/warnings.md.

@@ -18,17 +18,18 @@ func (m *Machine) SignalWithin(name string, value, ext []byte, maxCount, maxByte
 	if !abi.ValidSignal(name) {
 		return badSignal(name)
 	}
-	return m.keep(name, value, ext, maxCount, maxBytes)
+	_, err := m.keep(name, value, ext, maxCount, maxBytes)
+	return err
 }
 
-// keep adds a signal or an update to the inbox.
-func (m *Machine) keep(name string, value, ext []byte, maxCount, maxBytes int) error {
+// keep adds a signal or an update to the inbox, and returns its arrival.
+func (m *Machine) keep(name string, value, ext []byte, maxCount, maxBytes int) (int64, error) {
 	count, size := 0, len(value)+len(ext)
 	switch {
 	case m.Run.Status.Finished():
-		return ErrFinished
+		return 0, ErrFinished
 	case size > MaxPayload:
-		return ErrTooLarge
+		return 0, ErrTooLarge
 	}
 	for i := range m.Run.Inbox {
 		if q := &m.Run.Inbox[i]; q.Signal != nil {
@@ -36,27 +37,35 @@ func (m *Machine) keep(name string, value, ext []byte, maxCount, maxBytes int) e
 		}
 	}
 	if count >= maxCount || size > maxBytes {
-		return fmt.Errorf("%w: it has %d unconsumed signals, and the limit is %d or %d MiB", ErrFull, count, maxCount, maxBytes>>20)
+		return 0, fmt.Errorf("%w: it has %d unconsumed signals, and the limit is %d or %d MiB", ErrFull, count, maxCount, maxBytes>>20)
 	}
 	m.endDueSleeps()
-	m.enqueue([]byte(name), abi.Record{Kind: abi.RecordResult, Status: 200, Value: value, Ext: ext})
-	return nil
+	return m.enqueue([]byte(name), abi.Record{Kind: abi.RecordResult, Status: 200, Value: value, Ext: ext}), nil
 }
 
 func badSignal(name string) error {
 	return fmt.Errorf("signal name %.255q must have 1 to 200 letters, digits, '.', '_' or '-'", name)
 }
 
-// enqueue adds an event that arrives now.
-func (m *Machine) enqueue(signal []byte, event abi.Record) {
+// enqueue adds an event that arrives now, and returns its arrival.
+func (m *Machine) enqueue(signal []byte, event abi.Record) int64 {
 	now := max(m.Run.Updated, m.Now)
-	if m.CatchingUp {
+	switch {
+	case m.CatchingUp:
 		now = 0
-	} else if m.HeldAt != 0 {
+	case m.Past != nil:
+		now = m.Now
+	case m.HeldAt != 0:
 		now = min(now, m.HeldAt)
 	}
-	m.Run.clock = max(m.Run.clock, now*1000) + 1
-	m.insert(len(m.Run.Inbox), signal, event, m.Run.clock)
+	arrival := max(m.Run.clock, now*1000) + 1
+	if m.Past != nil && m.Run.Ordered {
+		arrival = m.enqueuePast(arrival, signal, event)
+	} else {
+		m.insert(len(m.Run.Inbox), signal, event, arrival)
+	}
+	m.Run.clock = max(m.Run.clock, arrival)
+	return arrival
 }
 
 // enqueueAt adds an event that arrived earlier, before those that have arrived since.

@@ -101,6 +101,8 @@ type Machine struct {
 	CatchingUp bool
 	// TimersDecide says that a sleep which is due waits for its timer, instead of ending before the next signal.
 	TimersDecide bool
+	// Past is set while the run repeats its first execution. Now then counts only for the inputs that are added.
+	Past Past
 
 	Config Config
 	Run    Run
@@ -119,7 +121,11 @@ type Machine struct {
 	live    bool // the activation in progress includes it
 	sparing bool // the turn being committed makes spared steps
 	changed bool
-	random  [SeedBytes]byte // scratch; a local variable would escape to the heap
+
+	received    int64 // the time of event in the inbox
+	loadedClock int64 // Run.clock after Load
+
+	random [SeedBytes]byte // scratch; a local variable would escape to the heap
 }
 
 // Load reads the head, and discards anything that was not saved.
@@ -131,6 +137,7 @@ func (m *Machine) Load() (err error) {
 	if !m.Run.HasCode() && !m.Run.Status.Finished() {
 		m.Run.Ordered = m.Config.Ordered
 	}
+	m.loadedClock = m.Run.clock
 	token, edits := m.Run.token, m.Run.edits
 	if m.Forget(); token != 0 {
 		m.Run.token, m.cursor.token, m.cursor.position = token, token, m.Run.Entries

@@ -29,7 +29,10 @@ func (m *Machine) Ready() bool {
 	if r.Status != Running || r.asleep {
 		return false
 	}
-	i, step := r.deliverable()
+	i, step, waits := m.deliverableInOrder()
+	if waits {
+		return false
+	}
 	if i < 0 && !r.lineage.cut {
 		m.refuseUnhandledUpdates()
 		return false
@@ -50,8 +53,12 @@ func (m *Machine) Ready() bool {
 		m.pause(fmt.Sprintf("inbox entry %d: %v", r.Inbox[i].Number, err))
 		return false
 	}
-	m.event, m.queued = e.Event, r.Inbox[i].Number
-	m.event.Step, m.event.Time = step, max(r.Updated, m.Now)
+	m.event, m.queued, m.received = e.Event, r.Inbox[i].Number, e.Event.Time
+	if m.event.Step = step; m.Past != nil {
+		m.event.Time = m.Past.Time(&m.event)
+	} else {
+		m.event.Time = max(r.Updated, m.Now)
+	}
 	if r.Ordered && m.event.Kind == abi.RecordStart {
 		m.event.Flags |= abi.FlagOrdered
 	} else if r.Ordered {

@@ -17,8 +17,7 @@ func (m *Machine) Update(name string, value, ext []byte, maxCount, maxBytes int)
 	case !r.Ordered && !r.Status.Finished():
 		return 0, ErrNoHandler
 	}
-	err = m.keep(abi.UpdatePrefix+name, value, ext, maxCount, maxBytes)
-	return m.Run.clock, err
+	return m.keep(abi.UpdatePrefix+name, value, ext, maxCount, maxBytes)
 }
 
 func isUpdate(q Queued) bool { return bytes.HasPrefix(q.Signal, []byte(abi.UpdatePrefix)) }

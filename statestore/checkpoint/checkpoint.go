@@ -154,6 +154,8 @@ type Manifest struct {
 	Replay inputReplay `json:"replay,omitzero"`
 	// Unfinished keeps the first of Replay.Files after the replay, if that lists work which had not completed.
 	Unfinished []FileRef `json:"unfinished,omitempty"`
+	// RunTimes has when workflow runs first handled the events that the last restore makes them handle again.
+	RunTimes []FileRef `json:"runTimes,omitempty"`
 	// Restored is the ID of the job's last restore.
 	Restored uint64 `json:"restored,omitempty" savepoint:"saved-restore"`
 	// Erasures are the files that list erased keys, so that no restore brings them back.

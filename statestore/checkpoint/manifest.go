@@ -89,7 +89,7 @@ func (m *Manifest) Files() []FileRef {
 // refs yields each file that m lists once, including inline files.
 func (m *Manifest) refs(yield func(FileRef) bool) {
 	seen := make(map[string]bool, len(m.Bases)+len(m.Deltas)+len(m.Snapshots))
-	all := [][]FileRef{m.Bases, m.Deltas, m.Snapshots, m.Segments, m.Erasures, m.Input.Files, m.Replay.Files, m.Unfinished}
+	all := [][]FileRef{m.Bases, m.Deltas, m.Snapshots, m.Segments, m.Erasures, m.Input.Files, m.Replay.Files, m.Unfinished, m.RunTimes}
 	for _, lane := range m.Lanes {
 		for _, outbox := range lane.Outboxes {
 			all = append(all, []FileRef{outbox.File})

@@ -85,7 +85,7 @@ var (
 		"a TTL that replayed input sets counts from when the job first processed that input, and a job with a TTL holds requests during every replay",
 		"such a TTL starts again, so an expired login code can be valid again after a restore")
 	RunsReplayTheirClock = since("0.7.0",
-		"in a replay of kept input, a workflow run sees the time at which the job first read its input, and its deadlines count from that",
+		"after a restore with kept input, a workflow run handles its events in their first order and at their first times, also if a call is held",
 		"a run sees the current time, so a timeout that it computes from the clock differs, and a signal that was late can be in time")
 	AcknowledgementGuardsCalls = since("0.7.0",
 		"a restore's report cannot be acknowledged while it lists a call as not made yet, "+

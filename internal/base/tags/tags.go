@@ -50,15 +50,16 @@ const (
 
 // Tags that name the cause of a message. The messages that it sends can inherit them.
 const (
-	Firing  = 25 // the mark of a window's firing; see docs/internals/window-protocol.md
-	User    = 43 // u64 hash of the end user who made the request
-	Link    = 60 // a held request: a held.Link
-	Loading = 70 // the ID of an awaited ingress, for its initial data
-	Origin  = 71 // 16 bytes that identify the message in every replay, together with the Coordinates of a record; 20 bytes if a task has derived it
-	Era     = 75 // an identity.Era: input after a restore, or a dropped call, causes the message
-	Trail   = 79 // an identity.Trail: the keys through which the cause has passed
-	Span    = 88 // a loading.Span: when the job first processed a message of a replay
-	Quiet   = 72 // empty: a replay causes the message, and appends no output; on an egress record, only an upsert or a delete is written
+	Firing  = 25  // the mark of a window's firing; see docs/internals/window-protocol.md
+	User    = 43  // u64 hash of the end user who made the request
+	Link    = 60  // a held request: a held.Link
+	Loading = 70  // the ID of an awaited ingress, for its initial data
+	Origin  = 71  // 16 bytes that identify the message in every replay, together with the Coordinates of a record; 20 bytes if a task has derived it
+	Era     = 75  // an identity.Era: input after a restore, or a dropped call, causes the message
+	Trail   = 79  // an identity.Trail: the keys through which the cause has passed
+	Span    = 88  // a loading.Span: when the job first processed a message of a replay
+	Sent    = 102 // an i64 stamp of what has decided the time of the message; see inputlog.SentIn
+	Quiet   = 72  // empty: a replay causes the message, and appends no output; on an egress record, only an upsert or a delete is written
 )
 
 // Tags of workflows. Neither guests nor clients can set them. A return address is u64 run, u32 step,

@@ -1,6 +1,8 @@
 package inputlog
 
 import (
+	"cmp"
+
 	"github.com/weir-run/weir/functions"
 	"github.com/weir-run/weir/internal/base/tags"
 	"github.com/weir-run/weir/router"
@@ -16,6 +18,7 @@ type Buffer struct {
 	Bytes    int
 	Count    int64 // see Entry.Counted
 	sections [][]byte
+	times    []byte // see Timing
 
 	unanswered map[RequestID]place
 }
@@ -84,5 +87,5 @@ func (b *Buffer) Write(w *checkpoint.Writer, number uint64) (err error) {
 			err = writeSection(w, section)
 		}
 	}
-	return err
+	return cmp.Or(err, writeTimes(w, number, b.times))
 }

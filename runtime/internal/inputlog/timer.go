@@ -15,10 +15,7 @@ import (
 //   - its cause and its delay. The cause is the timer's origin, or the step number of a workflow's sleep.
 //   - its cause and the shortest delay, which a timer for a fixed time gets after that time.
 //   - its position, if both are sleeps that have one. Equal delays of one step then mean nothing.
-//   - its run, and is due by then, if both are such sleeps and the run sees its original clock.
-
-// sameDueMillis is how far that clock can be ahead. It is behind by as long as an input first waited in a queue.
-const sameDueMillis = 500
+//   - its run and its due time, if both are such sleeps.
 
 // AppendDelay adds tags.Delay to the extensions of a timer.
 func AppendDelay(ext []byte, millis int64) []byte {
@@ -113,10 +110,9 @@ func (e *Entry) IsTimer(d *delayed.Entry) bool {
 	})
 }
 
-// Distance returns how far the due time of a sleep is from that of a firing, and whether it can be the same.
-func (e *Entry) Distance(d *delayed.Entry) (millis int64, same bool) {
-	sleep, millis := functions.Ext(d.Message.Ext, tags.Sleep), max(d.Due-e.Message.Time, e.Message.Time-d.Due)
-	return millis, e.IsSleep() && bytes.HasPrefix(sleep, e.Message.SenderKey[:8]) && d.Due <= e.Message.Time+sameDueMillis
+// IsDue reports whether d is a sleep of the run of e with the same due time.
+func (e *Entry) IsDue(d *delayed.Entry) bool {
+	return e.IsSleep() && d.Due == e.Message.Time && bytes.HasPrefix(functions.Ext(d.Message.Ext, tags.Sleep), e.Message.SenderKey[:8])
 }
 
 // RepeatsDelay reports whether d has either a delay or the shortest.

@@ -17,8 +17,10 @@ import (
 )
 
 // The job "gazette" is the model of a restore that skips repeated output. Each of its runs publishes
-// distinct words, and has them stored. However often the job is restored, no word may be published twice,
-// and each stored word must be published. In release 1, every update fails halfway. Release 2 fixes
+// distinct words with their times, and has them stored. However often the job is restored, no word may be
+// published twice, and each stored word must be published with the same time.
+//
+// In release 1, every update fails halfway. Release 2 fixes
 // that, and makes one more step at the start.
 const (
 	gazetteJob   = "gazette"
@@ -74,7 +76,9 @@ func story(r *guests.Run, fixed bool) abi.Record {
 	if len(r.Settings) == 0 {
 		r.Write(guests.Command(abi.RecordSetting, abi.EditionSetting, "", "3"))
 	}
+	event := r.Start
 	say := func(word string) {
+		word = fmt.Sprint(word, "@", event.Time)
 		emit := guests.Command(abi.RecordEmit, sideTopic, r.Key, word)
 		emit.Aux = []byte(sideTopic)
 		r.Step(emit)
@@ -113,7 +117,7 @@ func story(r *guests.Run, fixed bool) abi.Record {
 		})
 	})
 	for {
-		event := r.Next(slices.Sorted(maps.Keys(then))...)
+		event = r.Next(slices.Sorted(maps.Keys(then))...)
 		then[event.Step](event)
 	}
 }
@@ -182,7 +186,9 @@ func (w *world) gazetteComplete() bool {
 	for key, inputs := range w.gazette.words {
 		stored := strings.Fields(c.values[key])
 		pending := func(n string) bool {
-			return !slices.Contains(stored, "asked-"+n) && !slices.Contains(stored, "unsigned-"+n)
+			return !slices.ContainsFunc(stored, func(word string) bool {
+				return strings.HasPrefix(word, "asked-"+n+"@") || strings.HasPrefix(word, "unsigned-"+n+"@")
+			})
 		}
 		lost := func(word string) bool {
 			return published[Record{key, word}] == 0 || published[Record{key, "stored-" + word}] == 0
@@ -196,8 +202,10 @@ func (w *world) gazetteComplete() bool {
 
 func (w *world) judgeGazette() {
 	var repeated []string
+	counts := map[Record]int{}
 	for record, n := range w.gazetteOutput() {
-		if n > 1 {
+		record.Value, _, _ = strings.Cut(record.Value, "@")
+		if counts[record] += n; counts[record] > 1 {
 			repeated = append(repeated, record.Key+" "+record.Value)
 		}
 	}

@@ -124,6 +124,11 @@ func Replay(m, point *checkpoint.Manifest, files []checkpoint.FileRef, listsWork
 	apply(replay, m, change{point: point, files: files, listsWork: listsWork, edited: Edited{Warning: gap}})
 }
 
+// TimeRuns adds a file of inputlog.Times to the replay that m has started.
+func TimeRuns(m *checkpoint.Manifest, times checkpoint.FileRef) {
+	m.RunTimes = []checkpoint.FileRef{times}
+}
+
 // LoseInput records that the input log of m may lack input before a checkpoint.
 func LoseInput(m *checkpoint.Manifest, before uint64) {
 	if m.Input.From != 0 {

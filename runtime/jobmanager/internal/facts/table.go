@@ -75,6 +75,9 @@ var table = map[string][operations]rule{
 	// Output stays published across a restore, so the list of work that has published none does too.
 	"Unfinished": {commit: expireWork, attempt: keep, version: keep, savepoint: drop, backup: drop, point: drop, restore: keep, regroup: keep, purge: keep, edit: keep, replay: listWork},
 
+	// A held call can keep a run behind its first execution after the replay. See TimeRuns.
+	"RunTimes": {commit: expireRunTimes, attempt: keep, version: keep, savepoint: drop, backup: drop, point: keep, restore: rewind, regroup: keep, purge: keep, edit: keep, replay: drop},
+
 	// The entries of Report are in the state. See OpenReport, ResumeBackup and AcknowledgeReport.
 	"Report": {commit: countDifferences, attempt: keep, version: keep, savepoint: savedReport, backup: keep, point: keep, restore: rewindReport, regroup: keep, purge: keep, edit: keep, replay: keep},
 
@@ -242,6 +245,12 @@ func expireWork(c *change) {
 	case m.Report.Open():
 		renewWork(c, m.Unfinished[0])
 	case m.Report.Time == 0 && (m.Input.From == 0 || m.Input.From > m.Unfinished[0].Number+1):
+		drop(c)
+	}
+}
+
+func expireRunTimes(c *change) {
+	if len(c.before.Replay.Files) == 0 && !c.before.Report.HoldsCalls {
 		drop(c)
 	}
 }

@@ -265,5 +265,24 @@ func (s *Selection) Apply(ctx context.Context, e *rewrite.Edit) error {
 		missing += n
 	}
 	facts.ReportMissingInput(e.Manifest, counts.Gap, missing)
+	if err != nil || replay.Untimed {
+		return err
+	}
+	return s.timeRuns(ctx, e)
+}
+
+// timeRuns collects the times of the runs' events. The runs of a point may be behind an earlier restore.
+func (s *Selection) timeRuns(ctx context.Context, e *rewrite.Edit) (err error) {
+	var times inputlog.Times
+	if s.Point.Report.Open() {
+		if times, err = inputlog.ReadTimes(ctx, s.Storage, s.Point); err != nil {
+			return err
+		}
+	}
+	if _, err := s.scanLog(ctx, func(e *inputlog.Entry) error { times.Add(e); return nil }); err != nil || times.Empty() {
+		return err
+	}
+	file, err := e.Create(ctx, times.Write)
+	facts.TimeRuns(e.Manifest, file)
 	return err
 }

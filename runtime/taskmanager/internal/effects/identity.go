@@ -7,6 +7,7 @@ import (
 
 	"github.com/weir-run/weir/functions"
 	"github.com/weir-run/weir/runtime/internal/identity"
+	"github.com/weir-run/weir/runtime/internal/inputlog"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/outbound"
 	"github.com/weir-run/weir/sdk/abi"
 )
@@ -23,6 +24,9 @@ func (a *Applier) identify(m *functions.Message, op *Effect) {
 		link = identity.InheritEra(link, m.Ext)
 	} else {
 		link = identity.Inherit(link, m.Ext)
+	}
+	if a.Scope.Plan.TimesRuns && !calls && op.Kind != abi.At {
+		link = inputlog.AppendSent(link, inputlog.SentIn(m.Ext))
 	}
 	to := op.Key
 	if calls {

@@ -62,7 +62,7 @@ type Executor struct {
 // New returns an Executor. It creates module instances on demand, unless Start does so first.
 func New(t effects.Task, c guest.Config) *Executor {
 	x := &Executor{Task: t, effects: effects.New(t, c.Seed), batches: make([]plain.Invocation, len(t.Scope.Plan.Modules))}
-	x.Shares.task = &x.Task
+	x.Shares.task, x.Queue.Stamps = &x.Task, t.Scope.Plan.TimesRuns
 	x.guest = guest.NewRunner(x.effects, c)
 	x.plain = plain.New(x.effects, x.guest, nil)
 	return x
@@ -78,7 +78,7 @@ func (x *Executor) Grown() int64 { return x.guest.Grown() }
 func (x *Executor) Switch(next *guest.Instances) {
 	x.guest.Switch(next)
 	x.Gate.Close() // the new plan may have other priorities
-	x.Scope.Plan = next.Plan
+	x.Scope.Plan, x.Queue.Stamps = next.Plan, next.Plan.TimesRuns
 	x.batches = make([]plain.Invocation, len(next.Plan.Modules))
 	x.windows = nil // the new plan may drop states whose panes are cached
 	x.effects.Shrink()

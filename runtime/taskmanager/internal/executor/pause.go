@@ -73,6 +73,9 @@ func (x *Executor) FollowLog(follow bool) {
 		x.Timers.Requeue(x.overdue)
 		x.overdue = nil
 	}
+	if s := x.Scope; !follow && !s.Report.HoldsCalls && s.Report.Expires == 0 {
+		s.Times = inputlog.Times{}
+	}
 }
 
 // reportOvertaking reports the messages whose keys wait for the result of a held call. After the replay,

@@ -3,7 +3,6 @@ package executor
 import (
 	"bytes"
 	"cmp"
-	"math"
 	"slices"
 
 	"github.com/weir-run/weir/functions"
@@ -36,6 +35,9 @@ func (x *Executor) FireAgain(e *inputlog.Entry, marks []byte) (fired bool, _ err
 			x.Calls.Holds.ReportOvertaking(&e.Message, e.Time())
 		}
 		return false, x.State.Trim()
+	}
+	if delay, found := inputlog.DelayIn(e.Message.Ext); found && x.Scope.Plan.TimesRuns { // for its stamp
+		d.Message.Ext = inputlog.AppendDelay(identity.Without(d.Message.Ext, tags.Delay), delay)
 	}
 	waits, err := x.followedHeldCall(e, &d)
 	if err != nil {
@@ -73,19 +75,19 @@ func (x *Executor) findTimer(e *inputlog.Entry, d *timers.Delayed) (_ []statesto
 			delete(x.effects.Unnamed, string(origin))
 		}
 	}
-	entries, err := x.chooseTimer(e, d, [][]byte{name}, false)
+	entries, err := x.chooseTimer(e, d, [][]byte{name})
 	if len(entries) > 0 || err != nil || functions.Ext(m.Ext, tags.Step) == nil {
 		return entries, 0, err
 	}
 	sleeps, newest, err := x.workflowDriver().Sleeps(m.Target, m.Key)
 	if len(sleeps) > 0 && err == nil {
-		entries, err = x.chooseTimer(e, d, sleeps, x.Scope.BackdatesRuns())
+		entries, err = x.chooseTimer(e, d, sleeps)
 	}
 	return entries, newest, err
 }
 
-// chooseTimer is findTimer among some names. With byDue, it accepts the sleep with the nearest due time.
-func (x *Executor) chooseTimer(e *inputlog.Entry, d *timers.Delayed, names [][]byte, byDue bool) (chosen []statestore.Entry, _ error) {
+// chooseTimer is findTimer among some names.
+func (x *Executor) chooseTimer(e *inputlog.Entry, d *timers.Delayed, names [][]byte) (chosen []statestore.Entry, _ error) {
 	entries := make([]statestore.Entry, len(names))
 	for i, name := range names {
 		entries[i] = statestore.Entry{Group: x.Scope.GroupOf(e.Message.Key), State: functions.DelayedState, Hash: functions.Hash(name), Key: name}
@@ -96,7 +98,6 @@ func (x *Executor) chooseTimer(e *inputlog.Entry, d *timers.Delayed, names [][]b
 	for i := range entries { // a further read invalidates them
 		entries[i].Value = bytes.Clone(entries[i].Value)
 	}
-	nearest := int64(math.MaxInt64)
 	for i, entry := range entries {
 		var timer timers.Delayed
 		if !entry.Present || timer.Parse(entry.Key, entry.Value) != nil || inputlog.IsNew(&timer, x.Scope.Report.Time) { // Fire reports damage
@@ -106,12 +107,8 @@ func (x *Executor) chooseTimer(e *inputlog.Entry, d *timers.Delayed, names [][]b
 			*d = timer
 			return entries[i : i+1], nil
 		}
-		if distance, same := e.Distance(&timer); byDue && same && distance < nearest {
-			if _, missed, err := x.Calls.Holds.Missed(entry.Key, &timer); err != nil {
-				return nil, err
-			} else if !missed && !timer.FiredBefore() { // otherwise it repeats an earlier firing
-				*d, chosen, nearest = timer, entries[i:i+1], distance
-			}
+		if e.IsDue(&timer) {
+			*d, chosen = timer, entries[i:i+1]
 		}
 	}
 	return chosen, nil

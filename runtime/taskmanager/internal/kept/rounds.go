@@ -69,9 +69,6 @@ func (k *Replayer) nextRound() bool {
 	if len(r.unset) > 0 {
 		k.pending, r.unset = append(r.unset, k.pending...), nil
 	}
-	if job.HeldAt != math.MaxInt64 {
-		k.Scope.Round = job.HeldAt
-	}
 	r.end, r.began = min(job.HeldAt, math.MaxInt64-1)+1, k.Scope.Steady
 	return true
 }

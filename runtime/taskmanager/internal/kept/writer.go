@@ -238,7 +238,7 @@ func (w *Writer) KeepProgress() {
 		return
 	}
 	e := inputlog.Entry{Kind: inputlog.Progress, Accepted: w.firstRead, Message: functions.Message{Time: w.lastRead}}
-	e.Flags = e.CatchUpFlag().If(w.readLate) | inputlog.Known.If(w.Scope.TimesRuns())
+	e.Flags = e.CatchUpFlag().If(w.readLate) | inputlog.Known.If(w.Scope.Plan.TimesRuns)
 	for _, p := range w.read {
 		e.After = inputlog.AppendOffset(e.After, p.Partition, p.Offset)
 	}

@@ -58,6 +58,7 @@ type Plan struct {
 	WindowFunctions   int
 	HasWorkflows      bool // in this version or an earlier one
 	HasOrdered        bool // some function has an Order
+	TimesRuns         bool // it logs the times of their events; see rules.RunsReplayTheirClock
 	Batches           bool // see rules.BatchesSteadyInput
 	HasRemoteIDs      bool // an endpoint gets the IDs of its messages
 	HasHistory        bool // some function has a History
@@ -119,6 +120,7 @@ func Link(ctx context.Context, uid string, v *wire.Version, load Loader) (*Plan,
 		}
 	}
 	p.linkRuns(&v.Dictionary)
+	p.TimesRuns = p.HasWorkflows && v.Job.RestorePoints.KeepInput && v.Shadow == nil && rules.RunsReplayTheirClock.In(&v.Job)
 	p.States, p.DroppedFields = len(v.Dictionary.States), v.Dictionary.DroppedFields
 	p.linkEventTime()
 	p.linkHistory(&v.Dictionary)

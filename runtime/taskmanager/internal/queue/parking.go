@@ -7,6 +7,7 @@ import (
 
 	"github.com/weir-run/weir/functions"
 	"github.com/weir-run/weir/internal/base/tags"
+	"github.com/weir-run/weir/runtime/internal/inputlog"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/batch"
 )
 
@@ -188,6 +189,9 @@ func (r *parking) block(m *functions.Message, due int64) *blockedAddress {
 
 func (q *Queue) parkAt(address *blockedAddress, message *functions.Message) {
 	m := q.timers.tagged(*message)
+	if q.Stamps {
+		m.Ext = inputlog.WithSent(m.Ext, inputlog.Detained)
+	}
 	address.queue.Append(&m)
 	address.count++
 	address.blocks |= originOf(&m)

@@ -27,6 +27,8 @@ type Queue struct {
 	timers dueTimers
 	store  *Store
 
+	Stamps bool // parked messages get the stamp inputlog.Detained
+
 	expediter expediter
 
 	releasedEnd int // position after the last message that Release returned to the mailbox

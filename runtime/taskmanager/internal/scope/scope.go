@@ -43,6 +43,7 @@ type Scope struct {
 	Completed  map[string]bool                    // likewise
 	Stops      map[inputlog.Subject]inputlog.Stop // those in Unfinished, by run ID
 	Era        identity.Era                       // of new input; empty unless a restore holds calls
+	Times      inputlog.Times                     // of the last restore, while runs may need them
 	Answers    inputlog.Answers                   // see inputlog.Replay.Answered
 
 	FlatMaps  atomic.Bool // the job may move to an older release, so wire.FeaturePagedMaps is off
@@ -66,7 +67,6 @@ type Scope struct {
 	Exposed    uint64 // see Expose
 	Loading    bool   // an awaited ingress is not loaded, so messages pass on the marks of package loading
 	FollowsLog bool   // the input log decides when timers fire
-	Round      int64  // when its current round first ran, or 0
 	Untimed    bool   // see inputlog.Replay
 	HeldAt     int64  // see Cutoff; 0 unless the job replays input after a restore
 	Late       uint64 // late messages in the open epoch
@@ -114,14 +114,9 @@ func (s *Scope) Backdates() bool {
 	return s.HeldAt != 0 && s.Plan.HasTTL && rules.ReplaysKeepExpiry.In(s.Plan.Job) || s.BackdatesRuns()
 }
 
-// BackdatesRuns reports whether workflow runs see that time as the current one. It implies Backdates.
+// BackdatesRuns reports whether all workflow runs see the times of their first execution. It implies Backdates.
 func (s *Scope) BackdatesRuns() bool {
-	return s.HeldAt != 0 && s.FollowsLog && !s.Untimed && s.TimesRuns()
-}
-
-// TimesRuns reports whether the job needs the times of its input for that.
-func (s *Scope) TimesRuns() bool {
-	return s.Plan.HasWorkflows && rules.RunsReplayTheirClock.In(s.Plan.Job)
+	return s.HeldAt != 0 && s.FollowsLog && !s.Untimed && s.Plan.TimesRuns
 }
 
 // WriteTime returns the time from which the TTLs count that m sets or renews.

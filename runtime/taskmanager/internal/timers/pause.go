@@ -15,8 +15,8 @@ import (
 
 const (
 	// After a pause, a timer gets its delay again, within these limits in milliseconds.
-	minGrace, maxGrace = 1000, 300_000
-	// shortGrace replaces maxGrace if the timer fired before the restore, so that nothing had cancelled
+	minGrace, MaxGrace = 1000, 300_000
+	// shortGrace replaces MaxGrace if the timer fired before the restore, so that nothing had cancelled
 	// it, or if its delay is unknown. Only a pending call of its key then postpones it further.
 	shortGrace = 10_000
 )
@@ -121,7 +121,7 @@ func (p *Pauses) resume(key string, s *pause, now int64) {
 // Expire forgets the pauses that can no longer postpone a timer.
 func (p *Pauses) Expire(now int64) {
 	p.now = now
-	for ; len(p.ended) > 0 && p.ended[0].until+maxGrace < now; p.ended = p.ended[1:] {
+	for ; len(p.ended) > 0 && p.ended[0].until+MaxGrace < now; p.ended = p.ended[1:] {
 		if s := p.byKey[p.ended[0].key]; s != nil && len(s.causes) == 0 && s.until == p.ended[0].until {
 			delete(p.byKey, p.ended[0].key)
 		}
@@ -177,7 +177,7 @@ func (p *Pauses) Postpone(alarm Alarm, e *statestore.Entry, d *Delayed, h Circum
 		return false, false
 	}
 	delay := max(millisIn(functions.Ext(d.Message.Ext, tags.Delay)), 0)
-	limit = s.until + min(max(cmp.Or(delay, maxGrace), minGrace), maxGrace)
+	limit = s.until + min(max(cmp.Or(delay, MaxGrace), minGrace), MaxGrace)
 	if !setAside { // it has lost no more than the pause
 		limit = min(limit, d.Due+s.until-s.since)
 	}

@@ -1,7 +1,9 @@
 package workflows
 
 import (
+	"bytes"
 	"errors"
+	"slices"
 	"strconv"
 
 	"github.com/weir-run/weir/functions"
@@ -10,30 +12,12 @@ import (
 	"github.com/weir-run/weir/runtime/internal/identity"
 	"github.com/weir-run/weir/runtime/internal/inputlog"
 	"github.com/weir-run/weir/runtime/internal/stepresult"
-	"github.com/weir-run/weir/runtime/taskmanager/internal/batch"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/timers"
 	"github.com/weir-run/weir/sdk/abi"
 	"github.com/weir-run/weir/statestore"
 )
 
-// This file gives a run its time, and keeps its timers.
-
-// setClock gives the machine the time of a batch, which in a replay can be that of the first execution.
-// The inputs of a run that an operator has delayed precede its deadlines, as after an outage.
-func (r *run) setClock(b *batch.Batch, g *batch.Group) {
-	s, m := r.driver.Scope, &r.machine
-	late := r.pause.stored && s.Report.Open || r.driver.Timers.Paused().Affects(r.message.Key)
-	m.TimersDecide = late || s.BackdatesRuns()
-	if !s.BackdatesRuns() {
-		m.Now, m.HeldAt, m.CatchingUp = s.Now, s.HeldAt, (s.CatchUp.Active || late) && s.HeldAt == 0
-		return
-	}
-	m.Now, m.HeldAt, m.CatchingUp = min(s.Round, s.Now), 0, late
-	for at := g.First; at >= 0; at = b.Next[at] {
-		first := s.FirstRun(&b.Messages[at])
-		m.Now, m.CatchingUp = max(m.Now, first.From), m.CatchingUp || first.CatchingUp
-	}
-}
+// This file keeps the timers of a run.
 
 func (r *run) SetTimer(run uint64, step uint32, due int64) {
 	d, m := r.driver, &r.message
@@ -56,6 +40,7 @@ func (r *run) SetTimer(run uint64, step uint32, due int64) {
 		if report := &d.Scope.Report; isNew && report.Skips && report.Exists(d.Scope.Now) {
 			d.ext = inputlog.AppendNew(d.ext, report.Time)
 		}
+		due = r.postpone(run, step, due)
 	}
 	d.ext = d.effects.AppendTrail(d.ext, m, m.Key, true)
 	now := max(d.Scope.Now, r.machine.Run.Updated)
@@ -104,21 +89,34 @@ func (d *Driver) Sleeps(function uint16, key []byte) (names [][]byte, newest uin
 	return names, newest, err
 }
 
-// fireEarly takes the place of the timer of a sleep that ends before a signal, and reports whether that
-// is a repeat. In a replay, only a sleep that was overdue at the restore point can end so.
+// fireEarly takes the place of the timer of a sleep that ends before another event, and reports whether that
+// is a repeat. In a replay on the current time, only a sleep that was overdue at the restore point can end so.
 func (r *run) fireEarly(step uint32) (quiet bool) {
 	d := r.driver
-	if d.Scope.HeldAt != 0 || !d.Scope.Plan.Job.RestorePoints.KeepInput {
+	if d.Scope.HeldAt != 0 && r.machine.Past == nil || !d.Scope.Plan.Job.RestorePoints.KeepInput {
 		return identity.IsQuiet(r.message.Ext)
 	}
-	var timer timers.Delayed
-	entries := []statestore.Entry{d.Timers.Cancel(r.group, r.message.Target, r.message.Key, timerToken(step))}
-	err := d.State.Read(d.Scope.Now, entries)
-	if e := &entries[0]; err == nil && e.Present && timer.Parse(e.Key, e.Value) == nil { // otherwise it has just fired
-		err = d.FiredEarly(e.Key, &timer)
+	name, timer, found := r.timer(step)
+	if found { // otherwise it has just fired
+		d.err = errors.Join(d.err, d.FiredEarly(name, &timer))
 	}
-	d.err = errors.Join(d.err, err)
 	return identity.IsQuiet(timer.Message.Ext)
+}
+
+// timer returns the timer of a step and its key in the state, even if this batch has set or cancelled it.
+func (r *run) timer(step uint32) (name []byte, timer timers.Delayed, found bool) {
+	d := r.driver
+	entries := []statestore.Entry{d.Timers.Cancel(r.group, r.message.Target, r.message.Key, timerToken(step))}
+	e := &entries[0]
+	for _, w := range slices.Backward(d.effects.Writes) {
+		if w.Present && w.Hash == e.Hash && w.State == e.State && bytes.Equal(w.Key, e.Key) {
+			found = timer.Parse(w.Key, w.Value) == nil
+			return w.Key, timer, found
+		}
+	}
+	d.err = errors.Join(d.err, d.State.Read(d.Scope.Now, entries))
+	found = d.err == nil && e.Present && timer.Parse(e.Key, bytes.Clone(e.Value)) == nil // the next read invalidates it
+	return e.Key, timer, found
 }
 
 // missedSleep is a sleep that a run begins only after the replay has passed its first end.
@@ -129,7 +127,7 @@ type missedSleep struct {
 
 func (r *run) noteMissed(step uint32, name []byte, timer *timers.Delayed) {
 	d := r.driver
-	if !d.Scope.Report.HoldsCalls || len(r.machine.Run.Inbox) == 0 {
+	if !d.Scope.Report.HoldsCalls || len(r.machine.Run.Inbox) == 0 || r.machine.Past != nil {
 		return
 	}
 	firing, found, err := d.Calls.Holds.Missed(name, timer)

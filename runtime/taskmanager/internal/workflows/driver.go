@@ -45,7 +45,7 @@ const (
 // rollbacks and rescaling need nothing from the Driver.
 type Driver struct {
 	effects.Task
-	// FiredEarly gets the timer of a sleep that a signal has ended, and can add tags.Quiet to it.
+	// FiredEarly gets the timer of a sleep that another event has ended, and can add tags.Quiet to it.
 	FiredEarly func(name []byte, d *timers.Delayed) error
 
 	effects *effects.Applier
@@ -101,6 +101,7 @@ func (d *Driver) runBatch(module int, b *batch.Batch) error {
 		return err
 	}
 	for i, r := range d.active {
+		r.loadPast()
 		r.beginBatch()
 		for at := b.Groups[i].First; at >= 0; at = b.Next[at] {
 			if err := r.receiveLinked(&b.Messages[at]); err != nil {
@@ -128,6 +129,7 @@ func (d *Driver) runBatch(module int, b *batch.Batch) error {
 		r := &d.runs[i]
 		r.conclude()
 		r.noteStop()
+		r.limitWait()
 		r.machine.Save()
 		d.err = errors.Join(d.err, r.sharePause())
 		d.admission.note(r, d.Scope.Steady)
@@ -201,11 +203,6 @@ func (d *Driver) load(b *batch.Batch) error {
 		d.Scope.Code.Note(r.listed(), &r.machine.Run, -1)
 		if err := r.loadPause(); err != nil {
 			return err
-		}
-		r.setClock(b, &b.Groups[i])
-		if head := &r.machine.Run; r.finished && d.Scope.BackdatesRuns() && head.Expires <= r.machine.Now { // the replay holds all expiry
-			r.machine.Purge()
-			r.finished, r.stopped = false, inputlog.Stop{}
 		}
 	}
 	return nil
@@ -313,7 +310,7 @@ func (r *run) addActivation(activation []byte) {
 func (r *run) ready() bool {
 	switch {
 	case r.machine.Run.Status != workflow.Running:
-	case !r.machine.Ready():
+	case !r.selectEvent():
 		r.reportPause()
 	case r.yieldsToQueue():
 		r.readLater()
@@ -328,6 +325,12 @@ func (r *run) ready() bool {
 		r.machine.Suspend(delay)
 	}
 	return false
+}
+
+func (r *run) selectEvent() bool {
+	r.early = true
+	defer func() { r.early = false }()
+	return r.machine.Ready()
 }
 
 // accept passes the outcome of an activation to the machine.

@@ -47,6 +47,8 @@ func (r *run) receive(m *functions.Message) (err error) {
 			return r.gate().advance()
 		case backlogStep:
 			delete(d.backlogged, id)
+		case awaitStep:
+			r.past.impatient = true
 		default:
 			d.Calls.Handled(m)
 			machine.Resolve(id, result)
@@ -88,8 +90,8 @@ func (r *run) receive(m *functions.Message) (err error) {
 
 // receiveNamed takes a query, an update or a signal, whose visible extensions are in Driver.ext.
 func (r *run) receiveNamed(m *functions.Message, handler string) error {
-	r.signalled = true
-	defer func() { r.signalled = false }()
+	r.early = true
+	defer func() { r.early = false }()
 	switch prefix, name := functions.SplitWorkflowHandler(handler); prefix {
 	case functions.WorkflowQuery:
 		r.querying = append(r.querying, m)

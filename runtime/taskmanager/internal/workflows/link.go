@@ -20,7 +20,7 @@ const creditShift = 16
 func (r *run) receiveLinked(m *functions.Message) error {
 	head := &r.machine.Run
 	existed := head.Status != workflow.NotStarted
-	err := r.receive(m)
+	err := r.receiveTimed(m)
 	switch link, linked := held.LinkOf(m.Ext); {
 	case !linked:
 	case !existed && head.Status != workflow.NotStarted:

@@ -33,9 +33,10 @@ func (r *run) appendIdentity(ext []byte, m *functions.Message) []byte {
 // Mark lets an event remember whether it is replayed or new, because it may wait in the inbox.
 func (r *run) Mark(event abi.Record) []byte {
 	s, ext, quiet := r.driver.Scope, event.Ext, identity.IsQuiet(r.message.Ext)
-	if r.signalled && event.Step != 0 {
+	if r.early && event.Step != 0 {
 		quiet = r.fireEarly(event.Step)
 	}
+	quiet = quiet || r.hadEnded(event.Step)
 	if !s.Report.Skips || !s.Report.Exists(s.Now) || identity.EraAfter(s.Report.Time).In(ext) {
 		return ext
 	}

@@ -36,6 +36,7 @@ type run struct {
 	hash     uint64
 	group    functions.KeyGroup
 	pause    runPause
+	past     past
 
 	values    map[workflow.ID][]byte // read or written during this batch
 	waiting   []*functions.Message   // requests for the result
@@ -44,7 +45,7 @@ type run struct {
 	finished  bool                   // before this batch
 	turns     int                    // in this batch
 	caughtUp  uint32                 // the length of the journal after the inputs of this batch
-	signalled bool                   // the machine is taking a signal or an update
+	early     bool                   // a result that enters the inbox now ends a sleep before its timer
 	activated bool                   // in this batch
 	trapped   bool                   // in this batch; the smaller calls that follow must finish the replay
 	dryRun    bool                   // this batch has no input but dry runs of repairs
