@@ -52,7 +52,7 @@ type Answerer interface {
 type Tracker interface {
 	// Mark returns the extensions of an event that enters the inbox. It must not modify the event's own.
 	// The guest ignores tags that it does not know.
-	Mark(event abi.Record) []byte
+	Mark(event abi.Record, arrival int64) []byte
 	// Waiting is called after an event was stored for a later batch, and with false before it is deleted.
 	Waiting(event ID, waits bool)
 	// Took is called before a turn has any effect. received is the time at which its event entered the inbox.

@@ -81,7 +81,7 @@ func (m *Machine) insert(at int, signal []byte, event abi.Record, arrival int64)
 	m.touch()
 	event.Time = m.Now
 	if host, ok := m.Host.(Tracker); ok {
-		event.Ext = host.Mark(event)
+		event.Ext = host.Mark(event, arrival)
 	}
 	r, value := &m.Run, (&Entry{Event: event}).Encode()
 	r.Inbox = slices.Insert(r.Inbox, at, Queued{Number: r.reserveNumber(), Signal: signal, step: event.Step, arrival: arrival, size: len(value), unsaved: value})

@@ -122,8 +122,8 @@ type Machine struct {
 	sparing bool // the turn being committed makes spared steps
 	changed bool
 
-	received    int64 // the time of event in the inbox
-	loadedClock int64 // Run.clock after Load
+	received int64 // the time of event in the inbox
+	handled  int64 // the run had handled the results up to this arrival before Load
 
 	random [SeedBytes]byte // scratch; a local variable would escape to the heap
 }
@@ -137,7 +137,9 @@ func (m *Machine) Load() (err error) {
 	if !m.Run.HasCode() && !m.Run.Status.Finished() {
 		m.Run.Ordered = m.Config.Ordered
 	}
-	m.loadedClock = m.Run.clock
+	if m.handled = m.Run.clock; m.Run.asleep || m.Run.Status != Running {
+		m.handled = 0
+	}
 	token, edits := m.Run.token, m.Run.edits
 	if m.Forget(); token != 0 {
 		m.Run.token, m.cursor.token, m.cursor.position = token, token, m.Run.Entries

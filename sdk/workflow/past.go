@@ -107,15 +107,15 @@ func (m *Machine) backdate() (undo func()) {
 	return func() { m.Now = now }
 }
 
-// noteTurn reports the turn that is being committed.
+// noteTurn reports the turn that is being committed. No later input arrives before a sleep that it ends.
 func (m *Machine) noteTurn() {
-	host, ok := m.Host.(Tracker)
-	if !ok {
-		return
+	r, place := &m.Run, m.event.Arrival()
+	if i, open := r.find(m.event.Step); open && r.Ordered && r.Open[i].hasDeadline() {
+		if r.clock = max(r.clock, place); m.Past == nil {
+			place = max(place, m.handled) // a result may have overtaken its timer
+		}
 	}
-	place := m.event.Arrival()
-	if i, open := m.Run.find(m.event.Step); open && m.Run.Open[i].hasDeadline() {
-		place = max(place, m.loadedClock) // a result may have overtaken its timer
+	if host, ok := m.Host.(Tracker); ok {
+		host.Took(&m.event, m.received, place)
 	}
-	host.Took(&m.event, m.received, place)
 }

@@ -25,7 +25,8 @@ const (
 	Received TimeKind = iota + 1 // when a run got an input, which the qualifier SentIn distinguishes
 	Placed                       // the place of an event in the order of its run; see workflow.Tracker
 	Delayed                      // the time of a turn that did not follow its event, whose time is the qualifier
-	LastTurn                     // the time of a run's last turn, negated
+	Handled                      // not 0 if a signal or an update has had a turn
+	LastTurn                     // the time and the number of a run's last turn, negated
 )
 
 // Key returns the key of one of a subject's values.

@@ -129,7 +129,7 @@ func (d *Driver) runBatch(module int, b *batch.Batch) error {
 		r := &d.runs[i]
 		r.conclude()
 		r.noteStop()
-		r.limitWait()
+		r.savePast()
 		r.machine.Save()
 		d.err = errors.Join(d.err, r.sharePause())
 		d.admission.note(r, d.Scope.Steady)

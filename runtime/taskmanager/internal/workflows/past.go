@@ -31,6 +31,9 @@ type past struct {
 	impatient bool  // the timer of awaitStep has fired
 	arrival   int64 // see workflow.Past
 	took      int64 // the time of the batch's last turn, or 0
+
+	run      uint64 // of that turn, because it may have continued as new
+	progress int64  // after that turn
 }
 
 // loadPast prepares the machine for a batch. The inputs of a run that an operator has delayed precede its
@@ -42,11 +45,17 @@ func (r *run) loadPast() {
 	m.TimersDecide, m.CatchingUp = r.past.late, (s.CatchUp.Active || r.past.late) && s.HeldAt == 0
 	if !s.Times.Empty() && head.Status != workflow.NotStarted && !head.Status.Finished() && head.Resets == 0 {
 		last := -s.Times.Get(inputlog.Subject{Run: head.ID}.Key(inputlog.LastTurn, 0))
-		r.past.behind = last != 0 && r.lastEvent().Time < last
+		r.past.behind = last != 0 && r.progress(r.lastEvent().Time) < last
 	}
 	if r.past.behind || s.BackdatesRuns() {
 		r.enterPast()
 	}
+}
+
+// progress orders the run's last turn, which has a time, among its turns in any execution.
+func (r *run) progress(time int64) int64 {
+	const bits = 20
+	return time<<bits | int64(min(r.machine.Run.Entries, 1<<bits-1))
 }
 
 func (r *run) enterPast() {
@@ -93,10 +102,28 @@ func (r *run) logged(event *abi.Record, kind inputlog.TimeKind, qualifier int64)
 	return 0
 }
 
+// turnKind returns the value that the log has if the run has handled an event of a step.
+func turnKind(p *workflow.Pending) inputlog.TimeKind {
+	if p.Kind == abi.RecordWait {
+		return inputlog.Handled
+	}
+	return inputlog.Placed
+}
+
 // hadEnded reports whether a step is a sleep whose end the run has handled before the restore.
 func (r *run) hadEnded(step uint32) bool {
 	p := r.pending(step)
 	return p != nil && p.Kind == abi.RecordSleep && r.logged(&abi.Record{Step: step}, inputlog.Placed, 0) != 0
+}
+
+// neverHandled reports whether the log shows that an event had no turn before the restore.
+func (r *run) neverHandled(event *abi.Record) bool {
+	p := r.pending(event.Step)
+	if p == nil || r.machine.Past == nil || r.driver.Scope.Times.Empty() {
+		return false
+	}
+	_, known := r.subjectOf(event)
+	return known && r.logged(event, turnKind(p), 0) == 0
 }
 
 func (r *run) noteTime(key inputlog.TimeKey, value int64) {
@@ -150,8 +177,8 @@ func (r *run) setTime(m *functions.Message, first, sent int64, isResult bool) {
 		machine.Now = max(sent, s.FirstRun(m).From)
 	case sent > 0 && sent < s.Report.Time && !s.Times.Empty():
 		machine.Now = sent
-	case r.past.behind && s.CatchUp.Active:
-		machine.Now = s.Report.Time // it follows all that the run has yet to repeat
+	case r.past.behind && s.CatchUp.Active: // it follows what the run has yet to repeat, and precedes later deadlines
+		r.past.arrival = (s.Report.Time+1)*1000 + int64(machine.Run.Entries) + int64(len(machine.Run.Inbox))
 	default:
 		return
 	}
@@ -180,35 +207,48 @@ func (r *run) Time(event *abi.Record) int64 {
 	return max(at, r.logged(event, inputlog.Delayed, at), r.lastEvent().Time)
 }
 
+// noteArrival logs the place of a signal or an update, which may never get a turn.
+func (r *run) noteArrival(event *abi.Record, arrival int64) {
+	if !r.driver.Scope.Plan.TimesRuns || event.Kind != abi.RecordResult || event.Step != 0 {
+		return
+	}
+	if subject, known := r.subjectOf(event); known {
+		r.noteTime(subject.Key(inputlog.Placed, 0), arrival)
+	}
+}
+
 // Took logs a turn. It omits a delay that a failure has caused, because a fix may remove that.
 func (r *run) Took(event *abi.Record, received, place int64) {
 	if !r.driver.Scope.Plan.TimesRuns {
 		return
 	}
 	if subject, known := r.subjectOf(event); known {
-		if p := r.pending(event.Step); p != nil && p.Due != 0 {
+		p := r.pending(event.Step)
+		if p != nil && p.Due != 0 {
 			if r.machine.Past != nil {
 				received = event.Time
 			}
 			r.noteTime(subject.Key(inputlog.Received, 0), received)
 		}
-		if event.Kind != abi.RecordStart {
-			r.noteTime(subject.Key(inputlog.Placed, 0), place)
+		if p != nil {
+			r.noteTime(subject.Key(turnKind(p), 0), place)
 		}
 		if r.past.took == 0 && event.Time != received && r.machine.Past == nil && r.stopped == (inputlog.Stop{}) {
 			r.noteTime(subject.Key(inputlog.Delayed, received), event.Time)
 		}
 	}
 	if r.past.took != event.Time {
-		r.noteTime(inputlog.Subject{Run: r.machine.Run.ID}.Key(inputlog.LastTurn, 0), -event.Time)
 		r.message.Ext = inputlog.WithSent(r.message.Ext, event.Time)
 	}
-	r.past.took = event.Time
+	r.past.took, r.past.run, r.past.progress = event.Time, r.machine.Run.ID, r.progress(event.Time)+1
 }
 
-// limitWait sets the timer of awaitStep if the run's events may wait for a function or a child.
-func (r *run) limitWait() {
+// savePast ends a batch. It sets the timer of awaitStep if the run's events may wait for a function or a child.
+func (r *run) savePast() {
 	head := &r.machine.Run
+	if r.past.took != 0 {
+		r.noteTime(inputlog.Subject{Run: r.past.run}.Key(inputlog.LastTurn, 0), -r.past.progress)
+	}
 	if r.machine.Past == nil || len(head.Inbox) == 0 || head.Status != workflow.Running ||
 		!slices.ContainsFunc(head.Open, func(p workflow.Pending) bool { return p.Kind == abi.RecordCall && r.Place(&p) != 0 }) {
 		return

@@ -31,7 +31,8 @@ func (r *run) appendIdentity(ext []byte, m *functions.Message) []byte {
 }
 
 // Mark lets an event remember whether it is replayed or new, because it may wait in the inbox.
-func (r *run) Mark(event abi.Record) []byte {
+func (r *run) Mark(event abi.Record, arrival int64) []byte {
+	r.noteArrival(&event, arrival)
 	s, ext, quiet := r.driver.Scope, event.Ext, identity.IsQuiet(r.message.Ext)
 	if r.early && event.Step != 0 {
 		quiet = r.fireEarly(event.Step)
@@ -77,7 +78,8 @@ func (r *run) setQuiet(quiet bool) {
 type turn struct {
 	entry  []byte        // in the journal
 	loaded uint32        // the run's steps before this batch
-	before uint32        // and before this turn
+	made   []bool        // for each later step, whether its turn has ended quiet
+	before uint32        // the run's steps before this turn
 	update inputlog.Stop // where an update had failed in it, or zero
 	quiet  bool          // what the turn was before it passed that place
 }
@@ -86,16 +88,23 @@ type turn struct {
 // restore follows the message that has woken the run, and one that has waited for a step follows that step.
 func (r *run) beginTurn(entry []byte) {
 	s, head := r.driver.Scope, &r.machine.Run
-	r.turn = turn{entry: entry, loaded: r.turn.loaded, before: head.Steps}
+	r.turn = turn{entry: entry, loaded: r.turn.loaded, made: r.turn.made, before: head.Steps}
 	if s.Report.Time == 0 && len(s.Stops) == 0 {
 		return
+	}
+	for r.turn.loaded+uint32(len(r.turn.made)) < head.Steps {
+		r.turn.made = append(r.turn.made, identity.IsQuiet(r.message.Ext))
 	}
 	e, _ := workflow.ParseEntry(entry) // the machine has just encoded it
 	switch event := &e.Event; {
 	case identity.EraAfter(s.Report.Time).In(event.Ext):
 		r.setQuiet(false)
+	case !identity.IsQuiet(event.Ext) && r.neverHandled(event): // the restore point has it in the inbox
+		r.setQuiet(false)
 	case event.Step <= r.turn.loaded:
 		r.setQuiet(identity.IsQuiet(r.input.Ext) || identity.IsQuiet(event.Ext) && s.Report.Skips && s.Report.Exists(s.Now))
+	case event.Step-r.turn.loaded <= uint32(len(r.turn.made)):
+		r.setQuiet(r.turn.made[event.Step-r.turn.loaded-1])
 	}
 	if head.Cancelled && identity.IsQuiet(r.message.Ext) && r.newlyCancelled() {
 		r.setQuiet(false)
