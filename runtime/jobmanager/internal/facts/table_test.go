@@ -169,6 +169,20 @@ func TestUnfinishedWorkOutlastsTheReportAndThePointsBeforeItsAcknowledgement(t *
 	}
 }
 
+func TestTheTimesOfRunsOutlastTheReplayOnlyIfCallsAreHeld(t *testing.T) {
+	for _, holdsCalls := range []bool{false, true} {
+		m := &checkpoint.Manifest{Number: 7, KeyGroups: 1}
+		facts.Replay(m, m, []checkpoint.FileRef{{Name: "description"}, {Name: "entries"}}, false, nil)
+		facts.TimeRuns(m, checkpoint.FileRef{Name: "times"})
+		facts.OpenReport(m, 1, 2, holdsCalls)
+		m, _ = operations["commit"](t, nil, m, nil)
+		m.Replay.Files = nil
+		if next, _ := operations["commit"](t, nil, m, nil); len(m.RunTimes) != 1 || (len(next.RunTimes) == 1) != holdsCalls {
+			t.Errorf("with held calls: %v, the manifests have %v and %v", holdsCalls, m.RunTimes, next.RunTimes)
+		}
+	}
+}
+
 func valueOf(m *checkpoint.Manifest, field string) reflect.Value {
 	return reflect.ValueOf(m).Elem().FieldByName(field)
 }
