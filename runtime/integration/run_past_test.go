@@ -195,8 +195,7 @@ func TestASignalThatAFailureHadDelayedDoesNotKeepItsFirstTime(t *testing.T) {
 	deadlineTest(t, func(r *replayer) {
 		var fixed atomic.Bool
 		module := flowDiary(func(run *guests.Run) abi.Record {
-			event, inTime := signalBefore(run, guests.Sleep(10_000))
-			publishAt(run, map[bool]string{true: "i", false: "n"}[inTime], event)
+			reportSignal(run, 10_000)
 			return guests.End(run.Do(guests.Wait("never")))
 		}, nil)
 		write := module[0].Run
@@ -229,8 +228,7 @@ func TestASignalThatAFailureHadDelayedDoesNotKeepItsFirstTime(t *testing.T) {
 func TestATimeoutThatAFixChangesEndsAmongTheReplayedSignals(t *testing.T) {
 	var timeout atomic.Int64
 	pastTest(t, func(run *guests.Run) {
-		event, inTime := signalBefore(run, guests.Sleep(timeout.Load()))
-		publishAt(run, map[bool]string{true: "i", false: "n"}[inTime], event)
+		reportSignal(run, timeout.Load())
 	}, func(r *replayer) {
 		timeout.Store(10_000)
 		r.play(60)
@@ -265,4 +263,29 @@ func TestEventsWaitOnlyForALimitedTimeForAChild(t *testing.T) {
 		r.write("bob", "flow#signal.go")
 		r.has("bob", "r20g50g10800")
 	})
+}
+
+func TestAParentContinuesIfTheAcknowledgementFollowsTheDecisionAtOnce(t *testing.T) {
+	for _, wait := range []time.Duration{0, 10 * time.Millisecond, 500 * time.Millisecond} {
+		pastTest(t, func(run *guests.Run) {
+			if run.Key != "bob" {
+				pay(run)
+				return
+			}
+			run.Do(guests.Call("t/flow", "child", ""))
+			publishAt(run, "s", run.Do(guests.Sleep(2000)))
+		}, func(r *replayer) {
+			r.play()
+			r.undo()
+			r.holds("child:forgotten")
+			r.decide("child", replayplan.Complete)
+			for time.Sleep(wait); ; time.Sleep(200 * time.Millisecond) {
+				if _, err := r.Jobs.AcknowledgeRestoreReport(r.t.Context(), "job"); err == nil {
+					break
+				}
+			}
+			time.Sleep(15 * time.Second)
+			r.has("bob", "s22")
+		})
+	}
 }

@@ -241,6 +241,7 @@ func (t *task) turn() error {
 	if err := t.calls.Settle(); err != nil {
 		return err
 	}
+	t.executor.ResumeSleeps()
 	if !t.aligning() {
 		t.calls.ReadParts()
 	}

@@ -95,6 +95,7 @@ func (m *Machine) endSleep(p *Pending) {
 		m.enqueue(nil, abi.Record{Kind: abi.RecordResult, Step: p.Step})
 		return
 	}
+	m.Run.clock = max(m.Run.clock, p.Due*1000)
 	m.enqueueAt(p.Due*1000, nil, abi.Record{Kind: abi.RecordResult, Step: p.Step})
 }
 

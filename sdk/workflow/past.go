@@ -14,9 +14,9 @@ import (
 type Past interface {
 	// Arrival returns the first arrival of the signal or result that the host is adding.
 	Arrival() int64
-	// Place returns the place that [Tracker.Took] got for the result of a step. Later events wait for that
-	// result, so it must be one that will come.
-	Place(step *Pending) int64
+	// Place returns the place that [Tracker.Took] got for the result of a step. If waits is true, later events
+	// wait for that result, so it must be one that will come. Otherwise the step is a sleep, and ends before them.
+	Place(step *Pending) (place int64, waits bool)
 	// Time returns the time of an event's turn. The event has the time at which it entered the inbox.
 	Time(event *abi.Record) int64
 }
@@ -51,9 +51,9 @@ func (m *Machine) deliverableInOrder() (i int, step uint32, waits bool) {
 		if m.Past == nil || !r.Ordered || next < 0 || r.lineage.cut {
 			return i, step, false
 		}
-		p := m.firstBefore(r.Inbox[next].arrival, step)
-		if p == nil || p.Kind != abi.RecordSleep {
-			return i, step, p != nil
+		p, waits := m.firstBefore(r.Inbox[next].arrival, step)
+		if p == nil || waits {
+			return i, step, waits
 		}
 		m.stopTimer(p)
 		p.resolved = true
@@ -64,16 +64,17 @@ func (m *Machine) deliverableInOrder() (i int, step uint32, waits bool) {
 // firstBefore returns the step without a result that first precedes the event of another step, or nil.
 // A sleep without a place precedes a later signal, as in endDueSleeps, unless it may race with a call
 // that has no place either.
-func (m *Machine) firstBefore(place int64, step uint32) (first *Pending) {
+func (m *Machine) firstBefore(place int64, step uint32) (first *Pending, waits bool) {
 	r, byDue := &m.Run, true
 	switch i, open := r.find(step); {
 	case !open || r.Open[i].Kind == abi.RecordWait:
 	case r.Open[i].Kind != abi.RecordSleep:
 		byDue = false
 	case r.Open[i].hasDeadline():
-		place = cmp.Or(m.Past.Place(&r.Open[i]), place)
+		own, _ := m.Past.Place(&r.Open[i])
+		place = cmp.Or(own, place)
 	default: // a marker follows its turn at once
-		return nil
+		return nil, false
 	}
 	var due *Pending
 	for i := range r.Open {
@@ -81,9 +82,9 @@ func (m *Machine) firstBefore(place int64, step uint32) (first *Pending) {
 		if p.resolved || p.Kind >= abi.RecordSleep && !p.hasDeadline() {
 			continue
 		}
-		switch at := m.Past.Place(p); {
+		switch at, awaited := m.Past.Place(p); {
 		case at != 0 && at < place:
-			first, place = p, at
+			first, place, waits = p, at, awaited
 		case at != 0:
 		case p.Kind != abi.RecordSleep:
 			byDue = false
@@ -92,9 +93,9 @@ func (m *Machine) firstBefore(place int64, step uint32) (first *Pending) {
 		}
 	}
 	if byDue && due != nil && due.Due*1000 < place {
-		return due
+		return due, false
 	}
-	return first
+	return first, waits
 }
 
 // backdate sets the clock to the time of the turn that is being committed, and returns what undoes that.
@@ -107,13 +108,11 @@ func (m *Machine) backdate() (undo func()) {
 	return func() { m.Now = now }
 }
 
-// noteTurn reports the turn that is being committed. No later input arrives before a sleep that it ends.
+// noteTurn reports the turn that is being committed.
 func (m *Machine) noteTurn() {
 	r, place := &m.Run, m.event.Arrival()
-	if i, open := r.find(m.event.Step); open && r.Ordered && r.Open[i].hasDeadline() {
-		if r.clock = max(r.clock, place); m.Past == nil {
-			place = max(place, m.handled) // a result may have overtaken its timer
-		}
+	if i, open := r.find(m.event.Step); open && r.Open[i].hasDeadline() && m.Past == nil {
+		place = max(place, m.handled) // a result may have overtaken its timer
 	}
 	if host, ok := m.Host.(Tracker); ok {
 		host.Took(&m.event, m.received, place)

@@ -27,6 +27,8 @@ type Replay struct {
 	Resume []router.Position `json:"resume,omitempty"`
 	// Untimed says that the log has a gap, or an Entry.Untimed. Workflow runs then see the current time.
 	Untimed bool `json:"untimed,omitempty"`
+	// Until is the time up to which timers could fire before the restore, or 0.
+	Until int64 `json:"until,omitempty"`
 	// Quiet applies tags.Quiet to the entries, and to the records before Reached.
 	Quiet bool `json:"quiet,omitempty"`
 	// ByTime is Rounds.ByTime.

@@ -4,6 +4,9 @@ package inputlog
 // and needs more checkpoints.
 const RoundMillis = 200
 
+// EndOfRound rounds a time up to a multiple of RoundMillis.
+func EndOfRound(at int64) int64 { return (at + RoundMillis - 1) / RoundMillis * RoundMillis }
+
 // Rounds divides the entries of a replay into rounds. All tasks finish one round before any begins the next.
 //
 // A client gets its answer after the checkpoint with its request, so whatever it does next is in a later

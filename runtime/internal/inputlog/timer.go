@@ -32,6 +32,14 @@ func AppendSleep(ext []byte, run, position uint64) []byte {
 	return functions.AppendExt(ext, tags.Sleep, le.AppendUint64(le.AppendUint64(b[:0], run), position))
 }
 
+// SleepIn returns the run and the position in the extensions of a timer, and whether it has them.
+func SleepIn(ext []byte) (Subject, bool) {
+	if b := functions.Ext(ext, tags.Sleep); len(b) == 16 {
+		return Subject{le.Uint64(b), le.Uint64(b[8:])}, true
+	}
+	return Subject{}, false
+}
+
 // AppendNew adds tags.NewSleep to the extensions of a timer.
 func AppendNew(ext []byte, restore int64) []byte {
 	var b [8]byte

@@ -25,8 +25,9 @@ const (
 	Received TimeKind = iota + 1 // when a run got an input, which the qualifier SentIn distinguishes
 	Placed                       // the place of an event in the order of its run; see workflow.Tracker
 	Delayed                      // the time of a turn that did not follow its event, whose time is the qualifier
-	Handled                      // not 0 if a signal or an update has had a turn
+	Handled                      // not 0 if a signal, an update or the sleep at a position has had a turn
 	LastTurn                     // the time and the number of a run's last turn, negated
+	Dropped                      // not 0 if the timer of the sleep at a position was cancelled
 )
 
 // Key returns the key of one of a subject's values.
@@ -74,6 +75,11 @@ func (t *Times) Get(key TimeKey) int64 {
 		return t.pairs[i].value
 	}
 	return 0
+}
+
+// Lost reports whether the sleep at a position has lost a race.
+func (t *Times) Lost(sleep Subject) bool {
+	return t.Get(sleep.Key(Dropped, 0)) != 0 && t.Get(sleep.Key(Handled, 0)) == 0
 }
 
 // Write adds the values to a file, sorted by key.

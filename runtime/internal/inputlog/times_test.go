@@ -47,7 +47,7 @@ func TestTimesKeepTheLowestValueOfEachKey(t *testing.T) {
 
 func TestTheFormatOfTimesStaysTheSame(t *testing.T) {
 	var b Buffer
-	for i, kind := range []TimeKind{Received, Placed, Delayed, Handled, LastTurn} {
+	for i, kind := range []TimeKind{Received, Placed, Delayed, Handled, LastTurn, Dropped} {
 		b.NoteTime(Subject{Run: 1, Turn: 2}.Key(kind, 3), int64(i)-2)
 	}
 	file, _, _ := stored(t, func(w *checkpoint.Writer) error { return b.Write(w, 7) })

@@ -20,6 +20,10 @@ const KeptInput = "kept input"
 // service calls or retries are pending, and otherwise LoadDone.
 const Round = "round of kept input"
 
+// HeldCalls stands for an ingress in a load that is always done. Its Remaining counts the service calls that
+// pause timers. Tasks report it while restored runs can depend on that.
+const HeldCalls = "held calls of a replay"
+
 // HoldsInput reports whether new input must wait for the replay of the input log.
 func HoldsInput(loads checkpoint.Loads) bool {
 	return ReplayStage(loads, KeptInput) == checkpoint.LoadReading

@@ -6,6 +6,7 @@ import (
 	"maps"
 	"net/http"
 	"slices"
+	"strconv"
 	"strings"
 	"time"
 
@@ -18,7 +19,7 @@ import (
 
 // The job "gazette" is the model of a restore that skips repeated output. Each of its runs publishes
 // distinct words with their times, and has them stored. However often the job is restored, no word may be
-// published twice, and each stored word must be published with the same time.
+// published twice, and each stored word must be published with its time.
 //
 // In release 1, every update fails halfway. Release 2 fixes
 // that, and makes one more step at the start.
@@ -191,13 +192,30 @@ func (w *world) gazetteComplete() bool {
 			})
 		}
 		lost := func(word string) bool {
-			return published[Record{key, word}] == 0 || published[Record{key, "stored-" + word}] == 0
+			return !publishedNear(published, key, word) || !publishedNear(published, key, "stored-"+word)
 		}
 		if slices.ContainsFunc(inputs, pending) || slices.ContainsFunc(stored, lost) {
 			return false
 		}
 	}
 	return true
+}
+
+// publishedNear reports whether a word was published with about its time. A timer and a message from
+// another key can swap if they first ran within half a second.
+func publishedNear(published map[Record]int, key, word string) bool {
+	split := func(word string) (string, int64) {
+		name, millis, _ := strings.Cut(word, "@")
+		at, _ := strconv.ParseInt(millis, 10, 64)
+		return name, at
+	}
+	name, at := split(word)
+	for record := range published {
+		if other, otherAt := split(record.Value); record.Key == key && other == name && max(at-otherAt, otherAt-at) < 500 {
+			return true
+		}
+	}
+	return false
 }
 
 func (w *world) judgeGazette() {

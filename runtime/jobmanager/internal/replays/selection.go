@@ -208,6 +208,9 @@ func (s *Selection) selects(e *inputlog.Entry, outcome inputlog.Kind, ledger *er
 // Positions returns a replay with the positions of the latest checkpoint.
 func (s *Selection) Positions(ctx context.Context) (*inputlog.Replay, error) {
 	r := &inputlog.Replay{Quiet: s.Quiet, ByTime: s.ByTime}
+	if _, catchingUp := loading.CatchingUp(s.Latest.Loads); !catchingUp && loading.HeldAt(s.Latest.Loads) == 0 {
+		r.Until = s.Latest.RanAt
+	}
 	interrupted, unread := inputlog.ReadReplay(ctx, s.Storage, s.Latest)
 	positions, err := offsets.AllPositions(ctx, s.Storage, s.Latest)
 	if err := cmp.Or(unread, err); err != nil {

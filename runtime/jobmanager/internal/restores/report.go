@@ -15,6 +15,7 @@ import (
 	"github.com/weir-run/weir/runtime/internal/loading"
 	"github.com/weir-run/weir/runtime/internal/stored"
 	"github.com/weir-run/weir/runtime/internal/stored/report"
+	"github.com/weir-run/weir/runtime/internal/stored/sentcall"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/facts"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/master"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/registry"
@@ -234,7 +235,9 @@ func expireEntries(ctx context.Context, c *snapshots.Snapshot, expires int64, w 
 			if out == nil {
 				out, group = statestore.NewBlockWriter(e.Group, nil), e.Group
 			}
-			e.Expires = expires
+			if e.Expires = expires; e.Kind == stored.DivergedRun && (string(e.Item) == sentcall.PauseItem || string(e.Item) == sentcall.MarkItem) {
+				e.Expires = 1 // the task may have deleted it since, and nothing would end that pause again
+			}
 			out.Add(&e.Entry)
 		}
 		if out == nil {

@@ -25,8 +25,8 @@ func (a *Applier) identify(m *functions.Message, op *Effect) {
 	} else {
 		link = identity.Inherit(link, m.Ext)
 	}
-	if a.Scope.Plan.TimesRuns && !calls && op.Kind != abi.At {
-		link = inputlog.AppendSent(link, inputlog.SentIn(m.Ext))
+	if !calls && op.Kind != abi.At {
+		link = a.InheritSent(link, m)
 	}
 	to := op.Key
 	if calls {
@@ -45,6 +45,14 @@ func (a *Applier) identify(m *functions.Message, op *Effect) {
 		link = a.ordinals.Next(a.Scope.Invocation(m).With("send", []byte{byte(op.Kind)}, to, op.handler, op.Key)).Append(link)
 	}
 	a.identified, op.Link = link, link
+}
+
+// InheritSent appends the stamp of an effect of m, if the job needs it; see inputlog.SentIn.
+func (a *Applier) InheritSent(ext []byte, m *functions.Message) []byte {
+	if !a.Scope.Plan.TimesRuns {
+		return ext
+	}
+	return inputlog.AppendSent(ext, inputlog.SentIn(m.Ext))
 }
 
 // AppendTrail appends the identity.Trail of an effect of m that goes to a key. A job that keeps its input

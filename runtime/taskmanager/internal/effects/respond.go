@@ -152,10 +152,7 @@ func (a *Applier) Resolve(m *functions.Message, caller []byte, result *abi.Recor
 		return
 	}
 	out.Ext = a.Scope.CatchUp.Inherit(identity.Inherit(a.appendWriter(out.Ext, m), m.Ext), m.Ext)
-	out.Ext = a.AppendTrail(out.Ext, m, out.Key, false)
-	if a.Scope.Plan.TimesRuns {
-		out.Ext = inputlog.AppendSent(out.Ext, inputlog.SentIn(m.Ext))
-	}
+	out.Ext = a.InheritSent(a.AppendTrail(out.Ext, m, out.Key, false), m)
 	if a.Scope.BackdatesRuns() {
 		out.Ext = a.Scope.FirstRun(m).Append(out.Ext)
 	}

@@ -51,12 +51,13 @@ type Executor struct {
 	workflows *workflows.Driver
 	chain     *steps.Chain
 
-	batches    []plain.Invocation  // by module
-	control    []functions.Message // see RunQueued
-	fired      []statestore.Entry  // scratch for Fire
-	timerBytes scratch.Arena       // backs the timers in the batches
-	overdue    []timers.Alarm      // wait until it ends
-	prefetched int                 // queue position up to which states were prefetched
+	batches      []plain.Invocation  // by module
+	control      []functions.Message // see RunQueued
+	fired        []statestore.Entry  // scratch for Fire
+	timerBytes   scratch.Arena       // backs the timers in the batches
+	overdue      []timers.Alarm      // wait until it ends
+	pausedForAny []string            // see pauseForAnyCall
+	prefetched   int                 // queue position up to which states were prefetched
 }
 
 // New returns an Executor. It creates module instances on demand, unless Start does so first.

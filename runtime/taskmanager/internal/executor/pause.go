@@ -30,6 +30,7 @@ func (x *Executor) waitsForRestore(alarm timers.Alarm, e *statestore.Entry, d *t
 		x.overdue = append(x.overdue, alarm)
 		return true, false, nil
 	}
+	x.pauseForAnyCall(d)
 	m, paused := &d.Message, x.Timers.Paused()
 	_, _, err = x.Calls.Holds.LoadPause(m.Sender, m.SenderKey)
 	if err != nil || !paused.Affects(m.SenderKey) && functions.Ext(m.Ext, tags.Paused) == nil || !isDeadline(d) {

@@ -86,24 +86,31 @@ func (x *Executor) findTimer(e *inputlog.Entry, d *timers.Delayed) (_ []statesto
 	return entries, newest, err
 }
 
-// chooseTimer is findTimer among some names.
-func (x *Executor) chooseTimer(e *inputlog.Entry, d *timers.Delayed, names [][]byte) (chosen []statestore.Entry, _ error) {
+// readTimers returns copies of some of a key's timer entries.
+func (x *Executor) readTimers(key []byte, names [][]byte) ([]statestore.Entry, error) {
 	entries := make([]statestore.Entry, len(names))
 	for i, name := range names {
-		entries[i] = statestore.Entry{Group: x.Scope.GroupOf(e.Message.Key), State: functions.DelayedState, Hash: functions.Hash(name), Key: name}
+		entries[i] = statestore.Entry{Group: x.Scope.GroupOf(key), State: functions.DelayedState, Hash: functions.Hash(name), Key: name}
 	}
-	if err := x.State.Read(x.Scope.Now, entries); err != nil {
-		return nil, err
-	}
-	for i := range entries { // a further read invalidates them
+	err := x.State.Read(x.Scope.Now, entries)
+	for i := range entries {
 		entries[i].Value = bytes.Clone(entries[i].Value)
+	}
+	return entries, err
+}
+
+// chooseTimer is findTimer among some names. A sleep on its original clock never ends before it is due.
+func (x *Executor) chooseTimer(e *inputlog.Entry, d *timers.Delayed, names [][]byte) (chosen []statestore.Entry, _ error) {
+	entries, err := x.readTimers(e.Message.Key, names)
+	if err != nil {
+		return nil, err
 	}
 	for i, entry := range entries {
 		var timer timers.Delayed
 		if !entry.Present || timer.Parse(entry.Key, entry.Value) != nil || inputlog.IsNew(&timer, x.Scope.Report.Time) { // Fire reports damage
 			continue
 		}
-		if e.IsTimer(&timer) {
+		if e.IsTimer(&timer) && !(e.IsSleep() && x.Scope.BackdatesRuns() && timer.Due > e.Message.Time) {
 			*d = timer
 			return entries[i : i+1], nil
 		}
@@ -114,18 +121,23 @@ func (x *Executor) chooseTimer(e *inputlog.Entry, d *timers.Delayed, names [][]b
 	return chosen, nil
 }
 
-// noteFired keeps a firing. If a replay has passed the timer's place while it waited for a service call,
-// the timer fires here, and its output is a repeat.
+// noteFired keeps a firing.
 func (x *Executor) noteFired(name []byte, d *timers.Delayed, at int64) error {
 	if x.Fired == nil || d.Event {
 		return nil
 	}
 	x.Fired(name, d, at)
+	return x.markRepeat(name, d)
+}
+
+// markRepeat adds tags.Quiet to a timer that fires at another place than at first, as after a held call.
+func (x *Executor) markRepeat(name []byte, d *timers.Delayed) error {
 	if !x.Scope.Report.Skips || identity.IsQuiet(d.Message.Ext) || workflows.Resumes(d) {
 		return nil
 	}
 	_, missed, err := x.Calls.Holds.Missed(name, d)
-	if missed || d.FiredBefore() {
+	sleep, ok := inputlog.SleepIn(d.Message.Ext)
+	if missed || d.FiredBefore() || ok && !inputlog.IsNew(d, x.Scope.Report.Time) && x.Scope.Times.Get(sleep.Key(inputlog.Handled, 0)) != 0 {
 		d.Message.Ext = functions.AppendExt(slices.Clip(d.Message.Ext), tags.Quiet, nil)
 	}
 	return err

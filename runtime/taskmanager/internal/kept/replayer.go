@@ -48,6 +48,7 @@ type Replayer struct {
 	unordered  bool   // the replay was stuck, so entries no longer wait
 	polling    bool   // a key keeps making calls, so entries no longer wait for those of their keys
 	round      rounds
+	outages    outages
 	ledger     *erased.Ledger
 	watermark  int64 // the highest that has been replayed
 	basis      timeBasis
@@ -88,6 +89,9 @@ type numbered struct {
 	round  int64 // see inputlog.Rounds
 }
 
+// unloggedSleep is the number of the entries of addSleeps.
+const unloggedSleep = -1
+
 // Start prepares the replay of a checkpoint. Call it after all sources are added and before Commit,
 // and run read on another goroutine. admit takes the requests.
 func (k *Replayer) Start(r *inputlog.Replay, sources Sources, admit func(*functions.Message), wake chan<- struct{}) (read func(context.Context, checkpoint.Storage, *checkpoint.Manifest) error) {
@@ -99,6 +103,10 @@ func (k *Replayer) Start(r *inputlog.Replay, sources Sources, admit func(*functi
 		}
 	}
 	k.Replay, k.Replaying, k.sources, k.admit, k.names, k.batches = *r, true, sources, admit, names, batches
+	var until int64
+	if k.Scope.Plan.TimesRuns && !r.Untimed {
+		until = r.Until
+	}
 	return func(ctx context.Context, storage checkpoint.Storage, m *checkpoint.Manifest) error {
 		var batch []numbered
 		var latest int64
@@ -129,7 +137,7 @@ func (k *Replayer) Start(r *inputlog.Replay, sources Sources, admit func(*functi
 			return nil
 		})
 		if err == nil {
-			batch = append(batch, lastEntry(r, latest))
+			batch = append(batch, lastEntry(r, latest, until))
 			send()
 		} else if ctx.Err() == nil {
 			return fmt.Errorf("read the input to replay: %w", err)
@@ -139,9 +147,10 @@ func (k *Replayer) Start(r *inputlog.Replay, sources Sources, admit func(*functi
 }
 
 // lastEntry follows the stored ones, and makes new input wait for the records that are read again.
-func lastEntry(r *inputlog.Replay, latest int64) numbered {
+// It also follows the sleeps that are due until a time.
+func lastEntry(r *inputlog.Replay, latest, until int64) numbered {
 	at := latest + inputlog.RoundMillis
-	last := numbered{inputlog.Entry{Accepted: at, Flags: inputlog.Removed}, r.Entries + 1, at}
+	last := numbered{inputlog.Entry{Accepted: at, Flags: inputlog.Removed}, r.Entries + 1, max(at, until)}
 	for _, p := range r.Reached {
 		last.After = inputlog.AppendOffset(last.After, p.Partition, p.Offset)
 	}
@@ -158,13 +167,14 @@ func (k *Replayer) Poll(room int) (err error) {
 		e, n := &k.pending[0], 1
 		k.passed = max(k.passed, e.number-1)
 		source, records, held := k.sources.Behind(&e.Entry, e.number > k.Entries)
+		k.outages.note(&e.Entry)
 		switch {
 		case e.Kind == inputlog.Call: // it has no place in the order
 			err = k.Calls.Holds.PassCall(&e.Entry)
 		case e.Kind == inputlog.Progress && source == "", e.Kind == inputlog.Watermark && !k.advancesWatermark(&e.Entry):
 		case e.round >= k.round.end && !k.unordered:
-			if !k.nextRound() {
-				return nil
+			if looked, err := k.addSleeps(); err != nil || !looked && !k.nextRound() {
+				return err
 			}
 			continue
 		case k.waits(&e.Entry), held:
@@ -208,6 +218,8 @@ func (k *Replayer) replayEntries(entries []numbered) (int, error) {
 	}
 	switch {
 	case e.Flags&inputlog.Removed != 0, e.Kind == inputlog.Reopened:
+	case e.number == unloggedSleep:
+		return 1, k.Executor.EndSleep(&e.Entry, k.marks())
 	case e.Kind == inputlog.Timer:
 		fired, err := k.Executor.FireAgain(&e.Entry, k.marks())
 		if !fired && e.number != 0 {
@@ -303,6 +315,7 @@ func (k *Replayer) Check(stuck bool) (advanced bool) {
 func (k *Replayer) Commit(committed checkpoint.Loads) {
 	k.Holds, k.round.committed = k.Replaying && loading.HoldsInput(committed), committed.Of(loading.Round)
 	k.Executor.FollowLog(k.Holds)
+	k.Calls.Holds.Commit(committed)
 }
 
 // ResetRound forgets the round of a restored checkpoint, which may be that of another replay.
@@ -322,7 +335,7 @@ func (k *Replayer) Seal() (loads checkpoint.Loads) {
 		loads = append(loads, k.roundState())
 	}
 	k.round.requested = false
-	return loads
+	return k.Calls.Holds.Seal(loads)
 }
 
 // Cursors returns the task's place in the replay, for a snapshot.

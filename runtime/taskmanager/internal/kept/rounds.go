@@ -45,7 +45,7 @@ func (k *Replayer) roundState() checkpoint.Load {
 		state.HeldAt = min(state.HeldAt, k.round.end)
 	}
 	switch {
-	case k.hasMessages() || state.HeldAt == 0 || k.Calls.Overdue() || k.Clock.Enabled() && k.Clock.Input() < k.watermark:
+	case k.hasMessages() || k.Executor.Timers.Due() <= k.sleepsBy() || state.HeldAt == 0 || k.Calls.Overdue() || k.Clock.Enabled() && k.Clock.Input() < k.watermark:
 		state.Stage = checkpoint.LoadReading
 	case k.Queue.ParkedBytes() > 0 || k.Clock.Lags() || k.Calls.ExpectsResult(k.Scope.Steady-awaitMillis):
 		state.Stage = checkpoint.LoadProcessing

@@ -26,6 +26,8 @@ type Holds struct {
 	restarted  []string           // the keys with a restartCause
 	fired      map[string]int64   // see NoteFired
 	lastResult map[string]int64   // see ResultFollows
+	pausing    int64              // the calls that pause their keys
+	noneInJob  bool               // see InJob
 }
 
 // hold replaces the ticket of a call, which may still be in a line.

@@ -13,6 +13,7 @@ import (
 	"github.com/weir-run/weir/runtime/internal/stored/report"
 	"github.com/weir-run/weir/runtime/internal/stored/sentcall"
 	"github.com/weir-run/weir/sdk/abi"
+	"github.com/weir-run/weir/statestore/checkpoint"
 )
 
 // A held call pauses the timers of its key until its result is queued; see timers.Pauses. In a replay,
@@ -40,6 +41,7 @@ func (h *Holds) pause(t *ticket) {
 		return
 	}
 	t.pauses = true
+	h.pausing++
 	h.calls.Timers.Paused().Begin(t.callerKey, t.key, t.first.Place != 0 || t.first.WasHeld)
 	h.notifyTrail(t, true)
 	h.wakeRun(t)
@@ -56,9 +58,32 @@ func (h *Holds) pauseRepeat(t *ticket) {
 func (h *Holds) resume(t *ticket) {
 	if t.pauses {
 		t.pauses = false
+		h.pausing--
 		h.endPause(t.function, t.callerKey, t.key)
 		h.notifyTrail(t, false)
 	}
+}
+
+// InJob reports whether a call of any task pauses timers. For other tasks it goes by the last commit, and
+// assumes so before the first.
+func (h *Holds) InJob() bool {
+	return h.counted() && (h.pausing > 0 || h.Scope.Tasks > 1 && !h.noneInJob)
+}
+
+func (h *Holds) counted() bool { return h.Scope.Report.HoldsCalls && !h.Scope.Times.Empty() }
+
+// Seal appends the task's part of loading.HeldCalls.
+func (h *Holds) Seal(loads checkpoint.Loads) checkpoint.Loads {
+	if !h.counted() {
+		return loads
+	}
+	return append(loads, checkpoint.Load{Ingress: loading.HeldCalls, Stage: checkpoint.LoadDone, Remaining: h.pausing})
+}
+
+// Commit adopts the loads of a committed checkpoint.
+func (h *Holds) Commit(committed checkpoint.Loads) {
+	load := committed.Of(loading.HeldCalls)
+	h.noneInJob = load.Ingress != "" && load.Remaining == 0
 }
 
 // wakeRun lets the run of a call, if it has one, update its parents.

@@ -155,6 +155,9 @@ func (r *run) endMissedSleeps() {
 
 func (r *run) CancelTimer(step uint32) {
 	d := r.driver
+	if p := r.pending(step); d.Scope.Plan.TimesRuns && p != nil && p.Due != 0 {
+		r.noteSleep(p, inputlog.Dropped, r.machine.Now)
+	}
 	d.effects.Writes = append(d.effects.Writes, d.Timers.Cancel(r.group, r.message.Target, r.message.Key, timerToken(step)))
 }
 

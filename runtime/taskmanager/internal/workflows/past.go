@@ -165,13 +165,14 @@ func (r *run) receiveTimed(m *functions.Message) error {
 // setTime gives the machine the time of an input, which is first if the log has it.
 func (r *run) setTime(m *functions.Message, first, sent int64, isResult bool) {
 	s, machine := r.driver.Scope, &r.machine
-	if s.BackdatesRuns() {
+	delayed := r.past.behind && r.past.late
+	if s.BackdatesRuns() && !delayed {
 		machine.CatchingUp = machine.CatchingUp || s.FirstRun(m).CatchingUp
 	}
 	switch {
 	case first != 0:
 		machine.Now = first
-	case isResult && sent <= 0 && r.past.behind && r.past.late:
+	case isResult && sent <= 0 && delayed:
 		machine.Now = 0 // the wait for the operator does not count
 	case s.BackdatesRuns() && (sent <= 0 || !r.past.late):
 		machine.Now = max(sent, s.FirstRun(m).From)
@@ -182,21 +183,30 @@ func (r *run) setTime(m *functions.Message, first, sent int64, isResult bool) {
 	default:
 		return
 	}
+	if delayed && first == 0 && !isResult && r.past.arrival == 0 {
+		r.past.arrival = machine.Now*1000 + 999 // after the results of that millisecond
+	}
 	r.enterPast()
 }
 
 func (r *run) Arrival() int64 { return r.past.arrival }
 
-// Place omits a function or a child during the replay, which keeps their order itself.
-func (r *run) Place(p *workflow.Pending) int64 {
-	if p.Kind == abi.RecordCall && (r.past.impatient || r.driver.Scope.FollowsLog && !r.past.late) {
-		return 0
+// Place omits a function or a child during the replay, which keeps their order itself. Events wait for a
+// sleep that first lost its race while any call is held, as its timer does.
+func (r *run) Place(p *workflow.Pending) (place int64, waits bool) {
+	d := r.driver
+	place = r.logged(&abi.Record{Step: p.Step}, inputlog.Placed, 0)
+	switch {
+	case p.Kind == abi.RecordSleep:
+		if place == 0 && d.Calls.Holds.InJob() && d.Scope.Times.Lost(r.sleepOf(p)) {
+			return p.Due * 1000, true
+		}
+		return place, false
+	case place == 0 || p.Kind == abi.RecordCall && (r.past.impatient || d.Scope.FollowsLog && !r.past.late):
+	case r.machine.Run.Entries <= 1 || place >= r.lastEvent().Arrival(): // otherwise an event has already overtaken it
+		return place, true
 	}
-	place := r.logged(&abi.Record{Step: p.Step}, inputlog.Placed, 0)
-	if place != 0 && p.Kind != abi.RecordSleep && r.machine.Run.Entries > 1 && place < r.lastEvent().Arrival() {
-		return 0 // an event has already overtaken it
-	}
-	return place
+	return 0, false
 }
 
 func (r *run) Time(event *abi.Record) int64 {
@@ -225,10 +235,7 @@ func (r *run) Took(event *abi.Record, received, place int64) {
 	if subject, known := r.subjectOf(event); known {
 		p := r.pending(event.Step)
 		if p != nil && p.Due != 0 {
-			if r.machine.Past != nil {
-				received = event.Time
-			}
-			r.noteTime(subject.Key(inputlog.Received, 0), received)
+			r.noteSleep(p, inputlog.Handled, received)
 		}
 		if p != nil {
 			r.noteTime(subject.Key(turnKind(p), 0), place)
@@ -243,14 +250,31 @@ func (r *run) Took(event *abi.Record, received, place int64) {
 	r.past.took, r.past.run, r.past.progress = event.Time, r.machine.Run.ID, r.progress(event.Time)+1
 }
 
+// noteSleep logs the end of a sleep, or its cancellation. If that came after its due time, a replay leaves
+// the sleep to the input log.
+func (r *run) noteSleep(p *workflow.Pending, kind inputlog.TimeKind, at int64) {
+	r.noteTime(r.sleepOf(p).Key(kind, 0), 1)
+	if r.machine.Past == nil && at >= p.Due {
+		r.noteTime(inputlog.Subject{Run: r.machine.Run.ID, Turn: uint64(p.Due)}.Key(inputlog.Received, 0), at)
+	}
+}
+
+// sleepOf is inputlog.SleepIn for the timer of p.
+func (r *run) sleepOf(p *workflow.Pending) inputlog.Subject {
+	return inputlog.Subject{Run: r.machine.Run.ID, Turn: r.machine.Position(p.Step)}
+}
+
 // savePast ends a batch. It sets the timer of awaitStep if the run's events may wait for a function or a child.
 func (r *run) savePast() {
 	head := &r.machine.Run
 	if r.past.took != 0 {
 		r.noteTime(inputlog.Subject{Run: r.past.run}.Key(inputlog.LastTurn, 0), -r.past.progress)
 	}
-	if r.machine.Past == nil || len(head.Inbox) == 0 || head.Status != workflow.Running ||
-		!slices.ContainsFunc(head.Open, func(p workflow.Pending) bool { return p.Kind == abi.RecordCall && r.Place(&p) != 0 }) {
+	awaited := func(p workflow.Pending) bool {
+		_, waits := r.Place(&p)
+		return waits && p.Kind == abi.RecordCall
+	}
+	if r.machine.Past == nil || len(head.Inbox) == 0 || head.Status != workflow.Running || !slices.ContainsFunc(head.Open, awaited) {
 		return
 	}
 	if _, _, found := r.timer(awaitStep); !found || r.past.took != 0 {

@@ -207,7 +207,7 @@ func (r *run) CancelChild(run uint64, p *workflow.Pending) {
 	name, _, _ := bytes.Cut(p.Name, []byte("#"))
 	d.effects.Deliver(&functions.Message{
 		Target: d.Scope.Plan.IDs[string(name)], Key: p.Key, Sender: m.Target, SenderKey: m.Key, Kind: functions.KindSend, Time: m.Time,
-		Ext: stepresult.AppendCaller(d.Scope.CatchUp.Inherit(identity.Inherit(nil, m.Ext), m.Ext), tags.Cancel, m, run, p.Step),
+		Ext: stepresult.AppendCaller(d.effects.InheritSent(d.Scope.CatchUp.Inherit(identity.Inherit(nil, m.Ext), m.Ext), m), tags.Cancel, m, run, p.Step),
 	})
 }
 

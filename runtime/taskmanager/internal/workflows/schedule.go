@@ -9,6 +9,7 @@ import (
 	"github.com/weir-run/weir/functions"
 	"github.com/weir-run/weir/internal/base/tags"
 	"github.com/weir-run/weir/runtime/internal/identity"
+	"github.com/weir-run/weir/runtime/internal/inputlog"
 	"github.com/weir-run/weir/runtime/internal/stepresult"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/output"
 	"github.com/weir-run/weir/sdk/abi"
@@ -82,7 +83,7 @@ func (g *gate) fire(m *functions.Message, key []byte) error {
 		}
 		cause := fmt.Sprintf("run %q has not finished", current.Key)
 		switch {
-		case g.policy(firing.Name) == functions.OverlapSkip:
+		case g.policy(firing.Name) == functions.OverlapSkip && !(g.driver.Calls.Holds.InJob() && g.hadStarted(&firing)):
 			g.skip(&firing, cause)
 			return nil
 		case g.next-g.first > maxQueuedFirings:
@@ -111,13 +112,21 @@ func (g *gate) advance() error {
 		if err != nil {
 			return err
 		}
-		if policy := g.policy(firing.Name); policy != "" && policy != functions.OverlapSkip {
+		if policy := g.policy(firing.Name); policy != "" && (policy != functions.OverlapSkip || g.hadStarted(firing)) {
 			g.start(firing)
 			break
 		}
 		g.skip(firing, "its schedule was removed, or no longer queues runs")
 	}
 	return nil
+}
+
+// hadStarted reports whether a firing started its run before a restore. It is then not skipped merely
+// because a held call prolongs the run before it.
+func (g *gate) hadStarted(firing *abi.Record) bool {
+	start, _ := g.turnOf(firing)
+	start.Run = functions.Hash(firing.Key) + uint64(g.message.Target)
+	return g.driver.Scope.Times.Get(start.Key(inputlog.Received, 0)) != 0
 }
 
 func (g *gate) start(firing *abi.Record) {
