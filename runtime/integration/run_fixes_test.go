@@ -72,6 +72,22 @@ func TestTheSleepsThatAFixAddsEndOnTheClockOfTheReplay(t *testing.T) {
 	}
 }
 
+func TestASleepThatAFixAddsAfterAHeldCallEndsAtItsDueTime(t *testing.T) {
+	var fixed atomic.Bool
+	pastTest(t, func(run *guests.Run) {
+		if pay(run); fixed.Load() {
+			publishAt(run, "s", run.Do(guests.Sleep(30_000)))
+		}
+	}, func(r *replayer) {
+		fixed.Store(false)
+		r.play()
+		fixed.Store(true)
+		r.undo()
+		r.completeAll()
+		r.has("bob", "s50")
+	})
+}
+
 func TestASleepThatAFixAddsWaitsForTheBacklogOfAnOutage(t *testing.T) {
 	var timeout atomic.Int64
 	pastTest(t, func(run *guests.Run) { reportSignal(run, timeout.Load()) }, func(r *replayer) {

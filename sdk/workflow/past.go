@@ -12,8 +12,9 @@ import (
 //
 // Its methods return 0 for what they do not know, and may call [Machine.Position].
 type Past interface {
-	// Arrival returns the first arrival of the signal or result that the host is adding.
-	Arrival() int64
+	// Arrival returns the first arrival of the signal or result that the host is adding. If it has none, the
+	// input follows those that the run has, and arrives no sooner than earliest.
+	Arrival() (first, earliest int64)
 	// Place returns the place that [Tracker.Took] got for the result of a step. If waits is true, later events
 	// wait for that result, so it must be one that will come. Otherwise the step is a sleep, and ends before them.
 	Place(step *Pending) (place int64, waits bool)
@@ -24,7 +25,8 @@ type Past interface {
 // enqueuePast adds an input at its first arrival. If it has none, it gets the given one, except that
 // a result arrives no later than Machine.Now.
 func (m *Machine) enqueuePast(arrival int64, signal []byte, event abi.Record) int64 {
-	r, first := &m.Run, m.Past.Arrival()
+	r := &m.Run
+	first, earliest := m.Past.Arrival()
 	if slices.Contains(r.updates, first) || slices.ContainsFunc(r.Inbox, func(q Queued) bool { return q.arrival == first }) {
 		first = 0 // an arrival identifies an update
 	}
@@ -32,6 +34,7 @@ func (m *Machine) enqueuePast(arrival int64, signal []byte, event abi.Record) in
 		first = min(arrival, max(m.Now, r.Open[i].Since)*1000+999)
 	}
 	if first == 0 {
+		arrival = max(arrival, earliest)
 		m.insert(len(r.Inbox), signal, event, arrival)
 		return arrival
 	}

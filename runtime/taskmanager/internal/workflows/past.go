@@ -6,6 +6,7 @@ import (
 
 	"github.com/weir-run/weir/functions"
 	"github.com/weir-run/weir/runtime/internal/held"
+	"github.com/weir-run/weir/runtime/internal/identity"
 	"github.com/weir-run/weir/runtime/internal/inputlog"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/outbound"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/timers"
@@ -13,8 +14,8 @@ import (
 	"github.com/weir-run/weir/sdk/workflow"
 )
 
-// This file logs when a run gets and handles its events. After a restore, it is the run's workflow.Past:
-// during the replay, and afterwards for as long as a held call keeps the run behind its first execution.
+// This file is the workflow.Past of a restored run: during the replay, and afterwards for as long as a held
+// call keeps the run behind its first execution.
 
 const (
 	// awaitStep names the timer that limits how long events wait for a function or a child. After a fix,
@@ -30,6 +31,7 @@ type past struct {
 	late      bool  // a held call has delayed the run
 	impatient bool  // the timer of awaitStep has fired
 	arrival   int64 // see workflow.Past
+	earliest  int64 // likewise
 	took      int64 // the time of the batch's last turn, or 0
 
 	run      uint64 // of that turn, because it may have continued as new
@@ -50,12 +52,6 @@ func (r *run) loadPast() {
 	if r.past.behind || s.BackdatesRuns() {
 		r.enterPast()
 	}
-}
-
-// progress orders the run's last turn, which has a time, among its turns in any execution.
-func (r *run) progress(time int64) int64 {
-	const bits = 20
-	return time<<bits | int64(min(r.machine.Run.Entries, 1<<bits-1))
 }
 
 func (r *run) enterPast() {
@@ -81,57 +77,6 @@ func (r *run) pending(step uint32) *workflow.Pending {
 	return nil
 }
 
-// subjectOf is turnOf for inputlog.Times, in which a sleep is known by its due time.
-func (r *run) subjectOf(event *abi.Record) (_ inputlog.Subject, known bool) {
-	if p := r.pending(event.Step); p != nil && p.Kind == abi.RecordSleep {
-		return inputlog.Subject{Run: r.machine.Run.ID, Turn: uint64(p.Due)}, p.Due != 0
-	}
-	subject, known := r.turnOf(event)
-	subject.Run = cmp.Or(subject.Run, r.hash+uint64(r.message.Target))
-	return subject, known
-}
-
-func (r *run) logged(event *abi.Record, kind inputlog.TimeKind, qualifier int64) int64 {
-	times := &r.driver.Scope.Times
-	if times.Empty() {
-		return 0
-	}
-	if subject, known := r.subjectOf(event); known {
-		return times.Get(subject.Key(kind, qualifier))
-	}
-	return 0
-}
-
-// turnKind returns the value that the log has if the run has handled an event of a step.
-func turnKind(p *workflow.Pending) inputlog.TimeKind {
-	if p.Kind == abi.RecordWait {
-		return inputlog.Handled
-	}
-	return inputlog.Placed
-}
-
-// hadEnded reports whether a step is a sleep whose end the run has handled before the restore.
-func (r *run) hadEnded(step uint32) bool {
-	p := r.pending(step)
-	return p != nil && p.Kind == abi.RecordSleep && r.logged(&abi.Record{Step: step}, inputlog.Placed, 0) != 0
-}
-
-// neverHandled reports whether the log shows that an event had no turn before the restore.
-func (r *run) neverHandled(event *abi.Record) bool {
-	p := r.pending(event.Step)
-	if p == nil || r.machine.Past == nil || r.driver.Scope.Times.Empty() {
-		return false
-	}
-	_, known := r.subjectOf(event)
-	return known && r.logged(event, turnKind(p), 0) == 0
-}
-
-func (r *run) noteTime(key inputlog.TimeKey, value int64) {
-	if first := r.driver.Scope.Times.Get(key); first == 0 || value < first {
-		r.driver.Output.Input.NoteTime(key, value)
-	}
-}
-
 // receiveTimed is receive at the time at which the run first got m.
 func (r *run) receiveTimed(m *functions.Message) error {
 	s, machine := r.driver.Scope, &r.machine
@@ -150,7 +95,7 @@ func (r *run) receiveTimed(m *functions.Message) error {
 		r.past.arrival = r.logged(&event, inputlog.Placed, 0)
 	}
 	r.setTime(m, first, sent, isResult)
-	defer func() { machine.Now, r.past.arrival = s.Now, 0 }()
+	defer func() { machine.Now, r.past.arrival, r.past.earliest = s.Now, 0, 0 }()
 	if subject, known := r.subjectOf(&event); known && first == 0 && machine.Now != 0 {
 		r.noteTime(subject.Key(inputlog.Received, sent), machine.Now)
 	}
@@ -165,7 +110,7 @@ func (r *run) receiveTimed(m *functions.Message) error {
 // setTime gives the machine the time of an input, which is first if the log has it.
 func (r *run) setTime(m *functions.Message, first, sent int64, isResult bool) {
 	s, machine := r.driver.Scope, &r.machine
-	delayed := r.past.behind && r.past.late
+	delayed, followsHeldCall := r.past.behind && r.past.late, !s.Times.Empty() && identity.TrailIn(m.Ext).Late()
 	if s.BackdatesRuns() && !delayed {
 		machine.CatchingUp = machine.CatchingUp || s.FirstRun(m).CatchingUp
 	}
@@ -174,22 +119,30 @@ func (r *run) setTime(m *functions.Message, first, sent int64, isResult bool) {
 		machine.Now = first
 	case isResult && sent <= 0 && delayed:
 		machine.Now = 0 // the wait for the operator does not count
-	case s.BackdatesRuns() && (sent <= 0 || !r.past.late):
+	case s.BackdatesRuns() && (sent <= 0 || !delayed):
 		machine.Now = max(sent, s.FirstRun(m).From)
-	case sent > 0 && sent < s.Report.Time && !s.Times.Empty():
+	case sent > 0 && sent < s.Report.Time && (r.past.behind || followsHeldCall):
 		machine.Now = sent
 	case r.past.behind && s.CatchUp.Active: // it follows what the run has yet to repeat, and precedes later deadlines
-		r.past.arrival = (s.Report.Time+1)*1000 + int64(machine.Run.Entries) + int64(len(machine.Run.Inbox))
+		machine.CatchingUp, r.past.earliest = true, (s.Report.Time+1)*1000
+	case followsHeldCall && r.endsEarlierSleep(m):
 	default:
 		return
 	}
-	if delayed && first == 0 && !isResult && r.past.arrival == 0 {
-		r.past.arrival = machine.Now*1000 + 999 // after the results of that millisecond
+	if delayed && first == 0 && !isResult && r.past.earliest == 0 {
+		r.past.earliest = machine.Now*1000 + 999 // after the results of that millisecond
 	}
 	r.enterPast()
 }
 
-func (r *run) Arrival() int64 { return r.past.arrival }
+// endsEarlierSleep reports whether m ends a sleep that was due before the restore.
+func (r *run) endsEarlierSleep(m *functions.Message) bool {
+	step, _ := held.StepIn(m.Ext)
+	p := r.pending(step.Number)
+	return p != nil && p.Due != 0 && p.Due < r.driver.Scope.Report.Time
+}
+
+func (r *run) Arrival() (first, earliest int64) { return r.past.arrival, r.past.earliest }
 
 // Place omits a function or a child during the replay, which keeps their order itself. Events wait for a
 // sleep that first lost its race while any call is held, as its timer does.
@@ -215,53 +168,6 @@ func (r *run) Time(event *abi.Record) int64 {
 		at = cmp.Or(r.logged(event, inputlog.Received, 0), min(p.Due, r.driver.Scope.Now))
 	}
 	return max(at, r.logged(event, inputlog.Delayed, at), r.lastEvent().Time)
-}
-
-// noteArrival logs the place of a signal or an update, which may never get a turn.
-func (r *run) noteArrival(event *abi.Record, arrival int64) {
-	if !r.driver.Scope.Plan.TimesRuns || event.Kind != abi.RecordResult || event.Step != 0 {
-		return
-	}
-	if subject, known := r.subjectOf(event); known {
-		r.noteTime(subject.Key(inputlog.Placed, 0), arrival)
-	}
-}
-
-// Took logs a turn. It omits a delay that a failure has caused, because a fix may remove that.
-func (r *run) Took(event *abi.Record, received, place int64) {
-	if !r.driver.Scope.Plan.TimesRuns {
-		return
-	}
-	if subject, known := r.subjectOf(event); known {
-		p := r.pending(event.Step)
-		if p != nil && p.Due != 0 {
-			r.noteSleep(p, inputlog.Handled, received)
-		}
-		if p != nil {
-			r.noteTime(subject.Key(turnKind(p), 0), place)
-		}
-		if r.past.took == 0 && event.Time != received && r.machine.Past == nil && r.stopped == (inputlog.Stop{}) {
-			r.noteTime(subject.Key(inputlog.Delayed, received), event.Time)
-		}
-	}
-	if r.past.took != event.Time {
-		r.message.Ext = inputlog.WithSent(r.message.Ext, event.Time)
-	}
-	r.past.took, r.past.run, r.past.progress = event.Time, r.machine.Run.ID, r.progress(event.Time)+1
-}
-
-// noteSleep logs the end of a sleep, or its cancellation. If that came after its due time, a replay leaves
-// the sleep to the input log.
-func (r *run) noteSleep(p *workflow.Pending, kind inputlog.TimeKind, at int64) {
-	r.noteTime(r.sleepOf(p).Key(kind, 0), 1)
-	if r.machine.Past == nil && at >= p.Due {
-		r.noteTime(inputlog.Subject{Run: r.machine.Run.ID, Turn: uint64(p.Due)}.Key(inputlog.Received, 0), at)
-	}
-}
-
-// sleepOf is inputlog.SleepIn for the timer of p.
-func (r *run) sleepOf(p *workflow.Pending) inputlog.Subject {
-	return inputlog.Subject{Run: r.machine.Run.ID, Turn: r.machine.Position(p.Step)}
 }
 
 // savePast ends a batch. It sets the timer of awaitStep if the run's events may wait for a function or a child.
