@@ -224,7 +224,7 @@ func repeatedWorkRows(t *table, v *jobmanager.RestoreView) {
 	if v.Replay == nil {
 		clockRows(t, v.HoldsClock, v.DueTimers, v.ExpiredValues)
 	} else {
-		t.row("may differ", "a timer fires at its earlier place in the input; expiry and other timers wait for the replay, and new deadlines count from the current time")
+		t.row("may differ", "a timer fires at its earlier place in the input; expiry and other timers wait for the replay, and new deadlines count from the current time, except in workflows with compatibility 0.7.0")
 	}
 	callRows(t, v)
 	if len(v.Egresses) > 0 && v.Replay == nil {

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/weir-run/weir/functions"
+	"github.com/weir-run/weir/internal/shared/replayplan"
 	guests "github.com/weir-run/weir/internal/testenv/workflowguest"
 	"github.com/weir-run/weir/sdk/abi"
 )
@@ -85,6 +86,27 @@ func TestASleepThatAFixAddsAfterAHeldCallEndsAtItsDueTime(t *testing.T) {
 		r.undo()
 		r.completeAll()
 		r.has("bob", "s50")
+	})
+}
+
+func TestANewSignalDoesNotEndTheTimeoutThatAFixAddsAfterAHeldCall(t *testing.T) {
+	var fixed atomic.Bool
+	pastTest(t, func(run *guests.Run) {
+		if pay(run); fixed.Load() {
+			_, inTime := signalBefore(run, guests.Sleep(60_000))
+			publish(run, map[bool]string{true: "i", false: "n"}[inTime])
+		}
+		run.Do(guests.Sleep(3000))
+	}, func(r *replayer) {
+		fixed.Store(false)
+		r.play()
+		fixed.Store(true)
+		r.undo()
+		r.holds("bob:forgotten")
+		r.decide("bob", replayplan.Complete)
+		time.Sleep(20 * time.Second)
+		r.write("bob", "flow#signal.go")
+		r.has("bob", "i")
 	})
 }
 

@@ -18,6 +18,8 @@ type Past interface {
 	// Place returns the place that [Tracker.Took] got for the result of a step. If waits is true, later events
 	// wait for that result, so it must be one that will come. Otherwise the step is a sleep, and ends before them.
 	Place(step *Pending) (place int64, waits bool)
+	// Restored returns the time of the restore.
+	Restored() int64
 	// Time returns the time of an event's turn. The event has the time at which it entered the inbox.
 	Time(event *abi.Record) int64
 }
@@ -65,10 +67,10 @@ func (m *Machine) deliverableInOrder() (i int, step uint32, waits bool) {
 }
 
 // firstBefore returns the step without a result that first precedes the event of another step, or nil.
-// A sleep without a place precedes a later signal, as in endDueSleeps, unless it may race with a call
-// that has no place either.
+// A sleep without a place precedes a later signal from before the restore, as in endDueSleeps, unless it
+// may race with a call that has no place either. For new signals, its timer decides.
 func (m *Machine) firstBefore(place int64, step uint32) (first *Pending, waits bool) {
-	r, byDue := &m.Run, true
+	r, byDue := &m.Run, place/1000 <= m.Past.Restored()
 	switch i, open := r.find(step); {
 	case !open || r.Open[i].Kind == abi.RecordWait:
 	case r.Open[i].Kind != abi.RecordSleep:

@@ -144,6 +144,8 @@ func (r *run) endsEarlierSleep(m *functions.Message) bool {
 
 func (r *run) Arrival() (first, earliest int64) { return r.past.arrival, r.past.earliest }
 
+func (r *run) Restored() int64 { return r.driver.Scope.Report.Time }
+
 // Place omits a function or a child during the replay, which keeps their order itself. Events wait for a
 // sleep that first lost its race while any call is held, as its timer does.
 func (r *run) Place(p *workflow.Pending) (place int64, waits bool) {
