@@ -20,8 +20,8 @@ const KeptInput = "kept input"
 // service calls or retries are pending, and otherwise LoadDone.
 const Round = "round of kept input"
 
-// HeldCalls stands for an ingress in a load that is always done. Its Remaining counts the service calls that
-// pause timers. Tasks report it while restored runs can depend on that.
+// HeldCalls stands for an ingress in a load that is always done. Its Remaining counts the tasks with a call
+// that pauses timers, and not those calls, because each change makes all tasks read their paused timers again.
 const HeldCalls = "held calls of a replay"
 
 // HoldsInput reports whether new input must wait for the replay of the input log.

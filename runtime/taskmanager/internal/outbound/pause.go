@@ -77,7 +77,7 @@ func (h *Holds) Seal(loads checkpoint.Loads) checkpoint.Loads {
 	if !h.counted() {
 		return loads
 	}
-	return append(loads, checkpoint.Load{Ingress: loading.HeldCalls, Stage: checkpoint.LoadDone, Remaining: h.pausing})
+	return append(loads, checkpoint.Load{Ingress: loading.HeldCalls, Stage: checkpoint.LoadDone, Remaining: min(h.pausing, 1)})
 }
 
 // Commit adopts the loads of a committed checkpoint.
