@@ -90,24 +90,33 @@ func TestASleepThatAFixAddsAfterAHeldCallEndsAtItsDueTime(t *testing.T) {
 }
 
 func TestANewSignalDoesNotEndTheTimeoutThatAFixAddsAfterAHeldCall(t *testing.T) {
-	var fixed atomic.Bool
-	pastTest(t, func(run *guests.Run) {
-		if pay(run); fixed.Load() {
-			_, inTime := signalBefore(run, guests.Sleep(60_000))
-			publish(run, map[bool]string{true: "i", false: "n"}[inTime])
-		}
-		run.Do(guests.Sleep(3000))
-	}, func(r *replayer) {
-		fixed.Store(false)
-		r.play()
-		fixed.Store(true)
-		r.undo()
-		r.holds("bob:forgotten")
-		r.decide("bob", replayplan.Complete)
-		time.Sleep(20 * time.Second)
-		r.write("bob", "flow#signal.go")
-		r.has("bob", "i")
-	})
+	for _, waiter := range []string{"bob", "child"} {
+		t.Run(waiter, func(t *testing.T) {
+			var fixed atomic.Bool
+			pastTest(t, func(run *guests.Run) {
+				if run.Key == "bob" {
+					pay(run)
+				}
+				if fixed.Load() && run.Key == waiter {
+					_, inTime := signalBefore(run, guests.Sleep(60_000))
+					publish(run, map[bool]string{true: "i", false: "n"}[inTime])
+				} else if fixed.Load() {
+					run.Do(guests.Call("t/flow", waiter, ""))
+				}
+				run.Do(guests.Sleep(3000))
+			}, func(r *replayer) {
+				fixed.Store(false)
+				r.play()
+				fixed.Store(true)
+				r.undo()
+				r.holds("bob:forgotten")
+				r.decide("bob", replayplan.Complete)
+				time.Sleep(20 * time.Second)
+				r.write(waiter, "flow#signal.go")
+				r.has("bob", "i")
+			})
+		})
+	}
 }
 
 func TestASleepThatAFixAddsWaitsForTheBacklogOfAnOutage(t *testing.T) {

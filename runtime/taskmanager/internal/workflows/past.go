@@ -127,12 +127,22 @@ func (r *run) setTime(m *functions.Message, first, sent int64, isResult bool) {
 		machine.CatchingUp, r.past.earliest = true, (s.Report.Time+1)*1000
 	case followsHeldCall && r.endsEarlierSleep(m):
 	default:
+		machine.CatchingUp = machine.CatchingUp || !isResult && !s.Times.Empty() && slices.ContainsFunc(machine.Run.Open, r.isPostponed)
 		return
 	}
 	if delayed && first == 0 && !isResult && r.past.earliest == 0 {
 		r.past.earliest = machine.Now*1000 + 999 // after the results of that millisecond
 	}
 	r.enterPast()
+}
+
+// isPostponed reports whether a step is an overdue sleep to which postpone has given more time.
+func (r *run) isPostponed(p workflow.Pending) bool {
+	if now := r.driver.Scope.Now; p.Due != 0 && p.Due <= now {
+		_, timer, found := r.timer(p.Step)
+		return found && timer.Due > now
+	}
+	return false
 }
 
 // endsEarlierSleep reports whether m ends a sleep that was due before the restore.
