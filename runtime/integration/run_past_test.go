@@ -166,6 +166,22 @@ func TestANewSignalFollowsWhatAHeldRunHasYetToRepeat(t *testing.T) {
 	})
 }
 
+// After the decision, the sleep takes another second, in which the signal arrives.
+func TestANewSignalAfterADecisionFollowsWhatTheRunHasYetToRepeat(t *testing.T) {
+	pastTest(t, withHandler(guests.Command(abi.RecordRequest, "pay", "/", ""), guests.Sleep(60_000)), func(r *replayer) {
+		start := time.Now()
+		r.play()
+		r.undo()
+		time.Sleep(time.Until(start.Add(time.Hour)))
+		decision := replayplan.CallDecision{Action: replayplan.Complete, CallResponse: replayplan.CallResponse{Status: 200}}
+		r.ok(r.Jobs.DecideCalls(r.t.Context(), "job", replayplan.CallFilter{Key: "bob"}, decision, "test"))
+		time.Sleep(500 * time.Millisecond)
+		r.write("bob", "flow#signal.go")
+		r.has("bob", "r20r80g3600")
+		r.published("r20r80g3600")
+	})
+}
+
 // At first, the child makes its parent time out.
 func TestAResultThatAFixMakesEarlierDoesNotKeepItsFirstTime(t *testing.T) {
 	var fixed atomic.Bool

@@ -123,11 +123,11 @@ func (r *run) setTime(m *functions.Message, first, sent int64, isResult bool) {
 		machine.Now = max(sent, s.FirstRun(m).From)
 	case sent > 0 && sent < s.Report.Time && (r.past.behind || followsHeldCall):
 		machine.Now = sent
-	case r.past.behind && s.CatchUp.Active: // it follows what the run has yet to repeat, and precedes later deadlines
+	case r.past.behind && (s.CatchUp.Active || !isResult && r.hasPostponedSleep()): // it follows what the run has yet to repeat, and precedes later deadlines
 		machine.CatchingUp, r.past.earliest = true, (s.Report.Time+1)*1000
 	case followsHeldCall && r.endsEarlierSleep(m):
 	default:
-		machine.CatchingUp = machine.CatchingUp || !isResult && !s.Times.Empty() && slices.ContainsFunc(machine.Run.Open, r.isPostponed)
+		machine.CatchingUp = machine.CatchingUp || !isResult && r.hasPostponedSleep()
 		return
 	}
 	if delayed && first == 0 && !isResult && r.past.earliest == 0 {
@@ -136,13 +136,16 @@ func (r *run) setTime(m *functions.Message, first, sent int64, isResult bool) {
 	r.enterPast()
 }
 
-// isPostponed reports whether a step is an overdue sleep to which postpone has given more time.
-func (r *run) isPostponed(p workflow.Pending) bool {
-	if now := r.driver.Scope.Now; p.Due != 0 && p.Due <= now {
+// hasPostponedSleep reports whether the run has an overdue sleep to which postpone has given more time.
+func (r *run) hasPostponedSleep() bool {
+	s := r.driver.Scope
+	return !s.Times.Empty() && slices.ContainsFunc(r.machine.Run.Open, func(p workflow.Pending) bool {
+		if p.Due == 0 || p.Due > s.Now {
+			return false
+		}
 		_, timer, found := r.timer(p.Step)
-		return found && timer.Due > now
-	}
-	return false
+		return found && timer.Due > s.Now
+	})
 }
 
 // endsEarlierSleep reports whether m ends a sleep that was due before the restore.
