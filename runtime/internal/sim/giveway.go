@@ -139,6 +139,8 @@ func (w *world) judgeDrafts() {
 	for i, p := range before {
 		if p.Reason == "deployment" {
 			deployment = p.Checkpoint
+		} else if p.Reason == "restore" {
+			undo = p.Checkpoint
 		} else if p.Reason == "result" && i > 0 {
 			undo = before[i-1].Checkpoint
 		}
