@@ -79,6 +79,10 @@ func (s *Selection) listWork(ctx context.Context, e *rewrite.Edit, r *inputlog.R
 	}
 	maps.DeleteFunc(pending, func(token string, _ bool) bool { return decided[token] })
 	err = cmp.Or(err, unread, s.addQueued(ctx, pending), s.addWaiting(ctx, e, pending))
+	if replay := &s.Latest.Replay; len(replay.Files) > 0 && len(replay.Cursors) == 0 {
+		// No task has run since the last restore, so that work is its point's, and may have ended long ago.
+		maps.DeleteFunc(pending, func(id string, _ bool) bool { return !earlier[id] })
+	}
 	maps.Copy(pending, failed)
 	r.Unfinished, r.Decided, r.Completed = pending.list(), decided.list(), completed.list()
 	return err
