@@ -138,6 +138,23 @@ func TestARunRepeatsItsEventsInOrderAndOnTimeAfterHeldCalls(t *testing.T) {
 	}
 }
 
+// The second payment gets no result before the restore, because the run ends at its timeout.
+func TestACallThatHadNoResultLosesItsRaceAgainAfterAHeldCall(t *testing.T) {
+	pastTest(t, func(run *guests.Run) {
+		pay(run)
+		result, timeout := run.Step(guests.Command(abi.RecordRequest, "pay", "/", "")), run.Step(guests.Sleep(10_000))
+		event := run.Next(result, timeout)
+		publishAt(run, map[bool]string{true: "p", false: "t"}[event.Step == result], event)
+	}, func(r *replayer) {
+		r.write("ann", "flow")
+		time.Sleep(10 * time.Minute)
+		r.has("bob", "t30")
+		r.undo()
+		r.completeAll()
+		r.has("bob", "t30")
+	})
+}
+
 func TestAHeldCallDoesNotMoveAPendingDeadline(t *testing.T) {
 	pastTest(t, func(run *guests.Run) {
 		pay(run)

@@ -91,10 +91,13 @@ func (r *run) receiveTimed(m *functions.Message) error {
 		event.Ext = r.appendIdentity(nil, m)
 	}
 	first := r.logged(&event, inputlog.Received, sent)
+	at := first
 	if first != 0 {
 		r.past.arrival = r.logged(&event, inputlog.Placed, 0)
+	} else if r.past.behind && !s.FollowsLog && r.wasUnanswered(&event) { // it follows all that the run has yet to repeat
+		at, r.past.arrival = s.Now, (s.Report.Time+1)*1000
 	}
-	r.setTime(m, first, sent, isResult)
+	r.setTime(m, at, sent, isResult)
 	defer func() { machine.Now, r.past.arrival, r.past.earliest = s.Now, 0, 0 }()
 	if subject, known := r.subjectOf(&event); known && first == 0 && machine.Now != 0 {
 		r.noteTime(subject.Key(inputlog.Received, sent), machine.Now)

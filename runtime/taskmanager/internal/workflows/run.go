@@ -185,6 +185,9 @@ func (r *run) Apply(id uint64, c *abi.Record) {
 		op.Link = link
 	}
 	op.Link = r.bequeath(r.identify(op.Link, c), c)
+	if c.Kind == abi.RecordRequest {
+		r.noteRequest(id, c.Step)
+	}
 	if edition := r.machine.Run.Edition; c.Kind == abi.RecordRequest && edition.StrictOutcomes() {
 		op.Ext = outbound.AppendEdition(op.Ext, edition)
 		if uid := r.machine.Run.FixedCallee(c.Step); uid != nil {

@@ -56,6 +56,21 @@ func (r *run) hadEnded(step uint32) bool {
 	return p != nil && p.Kind == abi.RecordSleep && r.logged(&abi.Record{Step: step}, inputlog.Placed, 0) != 0
 }
 
+// noteRequest logs a service call, unless the run is repeating its past. The call may never get a result.
+func (r *run) noteRequest(run uint64, step uint32) {
+	if !r.driver.Scope.Plan.TimesRuns || r.machine.Past != nil {
+		return
+	}
+	if position := r.machine.Position(step); position != 0 {
+		r.noteTime(inputlog.Subject{Run: run, Turn: position}.Key(inputlog.Requested, 0), 1)
+	}
+}
+
+// wasUnanswered reports whether an event is the result of a service call that had none before the restore.
+func (r *run) wasUnanswered(event *abi.Record) bool {
+	return event.Step != 0 && r.logged(event, inputlog.Requested, 0) != 0 && r.logged(event, inputlog.Placed, 0) == 0
+}
+
 // neverHandled reports whether the log shows that an event had no turn before the restore.
 func (r *run) neverHandled(event *abi.Record) bool {
 	p := r.pending(event.Step)
