@@ -137,6 +137,13 @@ func (b *bank) noteRewind(orders int) {
 	}
 }
 
+// noteRevert notes that the last undo has failed to start, so that the shop continues as after a crash.
+func (b *bank) noteRevert() {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	b.rewinds--
+}
+
 func (b *bank) mayHaveRepeated(order string) bool {
 	b.mu.Lock()
 	defer b.mu.Unlock()

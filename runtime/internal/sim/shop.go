@@ -166,7 +166,9 @@ func (w *world) purchase(c *runtimetest.Call) error {
 
 // checkShop checks that a purchase which counts as paid has been paid, and never expires afterwards.
 func (w *world) checkShop(c, last *sideCommit) {
-	if last != nil && c.Restored != last.Restored {
+	if restored := last != nil && c.Restored != last.Restored; restored && c.Report.Time < last.Report.Time {
+		w.bank.noteRevert()
+	} else if restored {
 		w.bank.noteRewind(w.shop.orders)
 		w.reach("undo with services")
 	}
