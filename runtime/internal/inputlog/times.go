@@ -28,7 +28,7 @@ const (
 	Handled                      // not 0 if a signal, an update or the sleep at a position has had a turn
 	LastTurn                     // the time and the number of a run's last turn, negated
 	Dropped                      // not 0 if the timer of the sleep at a position was cancelled
-	Requested                    // not 0 if the run has made the service call at a position
+	Awaited                      // not 0 if the run has made a service call, or has handled an event before an overdue sleep
 )
 
 // Key returns the key of one of a subject's values.

@@ -2,6 +2,7 @@ package workflows
 
 import (
 	"cmp"
+	"math"
 	"slices"
 
 	"github.com/weir-run/weir/functions"
@@ -94,7 +95,7 @@ func (r *run) receiveTimed(m *functions.Message) error {
 	at := first
 	if first != 0 {
 		r.past.arrival = r.logged(&event, inputlog.Placed, 0)
-	} else if r.past.behind && !s.FollowsLog && r.wasUnanswered(&event) { // it follows all that the run has yet to repeat
+	} else if r.past.behind && !s.FollowsLog && r.wasUnanswered(event.Step) { // it follows all that the run has yet to repeat
 		at, r.past.arrival = s.Now, (s.Report.Time+1)*1000
 	}
 	r.setTime(m, at, sent, isResult)
@@ -168,6 +169,8 @@ func (r *run) Place(p *workflow.Pending) (place int64, waits bool) {
 	d := r.driver
 	place = r.logged(&abi.Record{Step: p.Step}, inputlog.Placed, 0)
 	switch {
+	case p.Kind == abi.RecordSleep && r.wasUnanswered(p.Step): // events have overtaken it, so its timer decides
+		return math.MaxInt64, false
 	case p.Kind == abi.RecordSleep:
 		if place == 0 && d.Calls.Holds.InJob() && d.Scope.Times.Lost(r.sleepOf(p)) {
 			return p.Due * 1000, true

@@ -62,13 +62,23 @@ func (r *run) noteRequest(run uint64, step uint32) {
 		return
 	}
 	if position := r.machine.Position(step); position != 0 {
-		r.noteTime(inputlog.Subject{Run: run, Turn: position}.Key(inputlog.Requested, 0), 1)
+		r.noteTime(inputlog.Subject{Run: run, Turn: position}.Key(inputlog.Awaited, 0), 1)
 	}
 }
 
-// wasUnanswered reports whether an event is the result of a service call that had none before the restore.
-func (r *run) wasUnanswered(event *abi.Record) bool {
-	return event.Step != 0 && r.logged(event, inputlog.Requested, 0) != 0 && r.logged(event, inputlog.Placed, 0) == 0
+// noteOverdue logs the sleeps that were due before the place of an event, and have not ended.
+func (r *run) noteOverdue(event *abi.Record, place int64) {
+	for _, p := range r.machine.Run.Open {
+		if p.Step != event.Step && p.Due != 0 && p.Due*1000 < place {
+			r.noteTime(inputlog.Subject{Run: r.machine.Run.ID, Turn: uint64(p.Due)}.Key(inputlog.Awaited, 0), 1)
+		}
+	}
+}
+
+// wasUnanswered reports whether the log has a service call or an overdue sleep, but not its result.
+func (r *run) wasUnanswered(step uint32) bool {
+	result := &abi.Record{Step: step}
+	return step != 0 && r.logged(result, inputlog.Awaited, 0) != 0 && r.logged(result, inputlog.Placed, 0) == 0
 }
 
 // neverHandled reports whether the log shows that an event had no turn before the restore.
@@ -117,6 +127,9 @@ func (r *run) Took(event *abi.Record, received, place int64) {
 		if r.past.took == 0 && event.Time != received && r.machine.Past == nil && r.stopped == (inputlog.Stop{}) {
 			r.noteTime(subject.Key(inputlog.Delayed, received), event.Time)
 		}
+	}
+	if r.machine.Past != nil {
+		r.noteOverdue(event, place)
 	}
 	if r.past.took != event.Time {
 		r.message.Ext = inputlog.WithSent(r.message.Ext, event.Time)
