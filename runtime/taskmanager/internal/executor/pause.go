@@ -62,6 +62,9 @@ func (x *Executor) noteWait(e *statestore.Entry, d *timers.Delayed, due int64) {
 // that its key had at first, so the timer followed it if one of those had ended, or none was pending.
 func (x *Executor) followedHeldCall(e *inputlog.Entry, d *timers.Delayed) (bool, error) {
 	_, _, err := x.Calls.Holds.LoadPause(d.Message.Sender, d.Message.SenderKey)
+	if e.Flags&inputlog.Idle != 0 {
+		x.Calls.Holds.PauseUnanswered(d.Message.SenderKey)
+	}
 	paused, placed := x.Timers.Paused().Stops(d.Message.SenderKey)
 	return paused && (placed || e.Flags&inputlog.Idle != 0 || x.Calls.EndedBefore(d.Message.SenderKey, e.Time())) && isDeadline(d), err
 }

@@ -21,13 +21,14 @@ import (
 type Holds struct {
 	callreview.Report
 	calls      *Dispatcher
-	tickets    map[string]*ticket // by entry key
-	unreviewed []*ticket          // wait for Settle
-	restarted  []string           // the keys with a restartCause
-	fired      map[string]int64   // see NoteFired
-	lastResult map[string]int64   // see ResultFollows
-	pausing    int64              // the calls that pause their keys
-	noneInJob  bool               // see InJob
+	tickets    map[string]*ticket   // by entry key
+	unanswered map[string][]*ticket // see PauseUnanswered
+	unreviewed []*ticket            // wait for Settle
+	restarted  []string             // the keys with a restartCause
+	fired      map[string]int64     // see NoteFired
+	lastResult map[string]int64     // see ResultFollows
+	pausing    int64                // the calls that pause their keys
+	noneInJob  bool                 // see InJob
 }
 
 // hold replaces the ticket of a call, which may still be in a line.

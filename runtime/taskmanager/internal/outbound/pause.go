@@ -2,6 +2,7 @@ package outbound
 
 import (
 	"maps"
+	"math"
 	"slices"
 	"strconv"
 
@@ -37,7 +38,11 @@ func (h *Holds) NoticeExt() []byte {
 
 // pause stops the timers of a call's key, unless the replay has yet to reach the call's place.
 func (h *Holds) pause(t *ticket) {
-	if t.pauses || h.calls.places.early(t) && !t.first.WasHeld {
+	early := h.calls.places.early(t) && !t.first.WasHeld
+	if early && t.held && t.first.Place == math.MaxInt64 {
+		h.unanswered[t.callerKey] = append(h.unanswered[t.callerKey], t)
+	}
+	if t.pauses || early {
 		return
 	}
 	t.pauses = true
@@ -45,6 +50,18 @@ func (h *Holds) pause(t *ticket) {
 	h.calls.Timers.Paused().Begin(t.callerKey, t.key, t.first.Place != 0 || t.first.WasHeld)
 	h.notifyTrail(t, true)
 	h.wakeRun(t)
+}
+
+// PauseUnanswered pauses a key for its held calls that have never had a result. Call it if the key had no
+// pending call at this place of the log: an earlier restore had removed those, so no timer has beaten them.
+func (h *Holds) PauseUnanswered(key []byte) {
+	for _, t := range h.unanswered[string(key)] {
+		if h.tickets[t.key] == t {
+			t.first.Place = 0
+			h.pause(t)
+		}
+	}
+	delete(h.unanswered, string(key))
 }
 
 // pauseRepeat pauses for the repetition of a call that had succeeded, if no replay waits for its result.

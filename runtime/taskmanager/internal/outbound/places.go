@@ -36,6 +36,7 @@ type heldResult struct {
 // KeepPlaces starts a replay, unless endings is nil. Call it before the task runs.
 func (d *Dispatcher) KeepPlaces(endings map[uint64]inputlog.Ending) {
 	if endings != nil {
+		d.Holds.unanswered = map[string][]*ticket{}
 		d.places = places{endings: endings, reached: inputlog.Passed, held: map[string]heldResult{}, unsent: map[string]*ticket{}}
 	}
 }
@@ -186,6 +187,7 @@ func (d *Dispatcher) EndReplay() {
 	d.places.endings = nil
 	d.Holds.CompareWith(nil)
 	clear(d.Holds.lastResult)
+	clear(d.Holds.unanswered)
 	d.pauseAll()
 	for _, t := range slices.SortedFunc(maps.Values(d.tickets), byKey) {
 		d.reopen(t) // after a restart, the task no longer knows how it ended at first
