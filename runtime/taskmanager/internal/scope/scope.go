@@ -109,9 +109,10 @@ func (s *Scope) Held(now int64) int64 {
 }
 
 // Backdates reports whether TTLs count from the time at which a replayed message was first processed.
-// Expiry is held meanwhile, so the replay can still read what it writes.
+// Expiry is held meanwhile, so the replay can still read what it writes. Messages carry that time, which
+// the runs of another task may still need when this one no longer follows the log.
 func (s *Scope) Backdates() bool {
-	return s.HeldAt != 0 && s.Plan.HasTTL && rules.ReplaysKeepExpiry.In(s.Plan.Job) || s.BackdatesRuns()
+	return s.HeldAt != 0 && (s.Plan.HasTTL && rules.ReplaysKeepExpiry.In(s.Plan.Job) || s.Plan.TimesRuns && !s.Untimed)
 }
 
 // BackdatesRuns reports whether all workflow runs see the times of their first execution. It implies Backdates.
