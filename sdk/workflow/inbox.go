@@ -95,8 +95,9 @@ func (m *Machine) endSleep(p *Pending) {
 		m.enqueue(nil, abi.Record{Kind: abi.RecordResult, Step: p.Step})
 		return
 	}
-	m.Run.clock = max(m.Run.clock, p.Due*1000)
-	m.enqueueAt(p.Due*1000, nil, abi.Record{Kind: abi.RecordResult, Step: p.Step})
+	arrival := m.arrivalOf(p)
+	m.Run.clock = max(m.Run.clock, arrival)
+	m.enqueueAt(arrival, nil, abi.Record{Kind: abi.RecordResult, Step: p.Step})
 }
 
 // endDueSleeps keeps an input from overtaking a deadline whose timer has not fired, as after an outage.

@@ -62,8 +62,18 @@ func (m *Machine) deliverableInOrder() (i int, step uint32, waits bool) {
 		}
 		m.stopTimer(p)
 		p.resolved = true
-		m.enqueueAt(min(p.Due*1000, r.Inbox[next].arrival-1), nil, abi.Record{Kind: abi.RecordResult, Step: p.Step})
+		m.enqueueAt(min(m.arrivalOf(p), r.Inbox[next].arrival-1), nil, abi.Record{Kind: abi.RecordResult, Step: p.Step})
 	}
+}
+
+// arrivalOf returns the arrival of a sleep's result. That precedes its due time if it first ended during a catch-up.
+func (m *Machine) arrivalOf(sleep *Pending) int64 {
+	due := sleep.Due * 1000
+	if m.Past == nil {
+		return due
+	}
+	place, _ := m.Past.Place(sleep)
+	return min(due, cmp.Or(place, due))
 }
 
 // firstBefore returns the step without a result that first precedes the event of another step, or nil.

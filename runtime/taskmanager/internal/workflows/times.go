@@ -117,7 +117,7 @@ func (r *run) Took(event *abi.Record, received, place int64) {
 		p := r.pending(event.Step)
 		if p != nil && p.Due != 0 {
 			r.noteSleep(p, inputlog.Handled, received)
-			if r.machine.Past != nil && r.machine.Run.Entries > 1 { // a new signal may have overtaken its timer
+			if r.machine.Run.Entries > 1 { // another event may have overtaken its timer
 				place = max(place, r.lastEvent().Arrival())
 			}
 		}
