@@ -206,7 +206,7 @@ func (s *startup) restoreMessages(files snapshot.Files) (count int64, err error)
 		count++
 	}, func(segment checkpoint.Segment) {
 		for _, t := range s.worker.tasks {
-			if t.queue.Adopt(segment) {
+			if segment.Repeated = segment.Repeated || t.scope.Repeats; t.queue.Adopt(segment) {
 				t.scope.Changed()
 			}
 		}

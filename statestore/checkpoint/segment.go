@@ -18,6 +18,8 @@ type Segment struct {
 	Taken int64              `json:"taken,omitempty"` // bytes already consumed from its start
 	From  functions.KeyGroup `json:"from"`            // the task owns only the key groups [From, To)
 	To    functions.KeyGroup `json:"to"`
+	// Repeated says that its messages are from a restore point, and that their output is skipped.
+	Repeated bool `json:"repeated,omitempty"`
 }
 
 // EncodeSegments returns the body of a KindReferences section.

@@ -100,7 +100,7 @@ func (c *conversion) writeSegments(ctx context.Context, file *checkpoint.Snapsho
 			return nil, err
 		}
 		c.result.segments = append(c.result.segments, ref)
-		copies = append(copies, checkpoint.Segment{File: ref, To: functions.KeyGroup(c.KeyGroups)})
+		copies = append(copies, checkpoint.Segment{File: ref, To: functions.KeyGroup(c.KeyGroups), Repeated: old.Repeated})
 	}
 	return checkpoint.EncodeSegments(copies)
 }

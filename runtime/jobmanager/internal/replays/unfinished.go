@@ -127,8 +127,10 @@ func (s *Selection) addQueued(ctx context.Context, found work) error {
 		}
 		segments, err := file.Segments(body)
 		for i := 0; i < len(segments) && err == nil; i++ {
-			body, err = checkpoint.ReadSegment(ctx, s.Storage, &segments[i])
-			addMessages(body, found)
+			if !segments[i].Repeated {
+				body, err = checkpoint.ReadSegment(ctx, s.Storage, &segments[i])
+				addMessages(body, found)
+			}
 		}
 		return err
 	}), checkpoint.CloseSnapshots(files))

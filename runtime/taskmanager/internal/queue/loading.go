@@ -2,6 +2,7 @@ package queue
 
 import (
 	"github.com/weir-run/weir/functions"
+	"github.com/weir-run/weir/internal/base/tags"
 	"github.com/weir-run/weir/runtime/internal/loading"
 )
 
@@ -41,16 +42,21 @@ func LoadMarks(parts []Part) Marks {
 	return marks
 }
 
-// markAll returns a copy of a valid run in which each message has a mark.
-func markAll(run []byte, mark string) (marked []byte) {
+// markAll returns a copy of a valid run in which each message has a mark, unless that is empty. If
+// quiet is set, those with an identity also get tags.Quiet.
+func markAll(run []byte, mark string, quiet bool) (marked []byte) {
 	var m functions.Message
 	var ext []byte
 	for len(run) > 0 {
 		n, _ := functions.ParseMessage(run, &m)
-		if functions.Ext(m.Ext, functions.TagLoading) == nil {
-			ext = loading.Mark(append(ext[:0], m.Ext...), mark)
-			m.Ext = ext
+		ext = append(ext[:0], m.Ext...)
+		if mark != "" && functions.Ext(ext, functions.TagLoading) == nil {
+			ext = loading.Mark(ext, mark)
 		}
+		if quiet && functions.Ext(ext, tags.Origin) != nil {
+			ext = functions.AppendExt(ext, tags.Quiet, nil)
+		}
+		m.Ext = ext
 		marked, run = functions.AppendMessage(marked, &m), run[n:]
 	}
 	return marked

@@ -111,8 +111,8 @@ func (s *Spiller) load(ctx context.Context, next *segment) (*Event, error) {
 	if err != nil {
 		return nil, fmt.Errorf("segment %s: %w: %w", next.place.File.Name, checkpoint.ErrDamaged, err)
 	}
-	if mark := next.store.Mark; mark != "" {
-		return &Event{segment: next, loaded: true, data: markAll(kept, mark)}, nil
+	if mark := next.store.Mark; mark != "" || next.place.Repeated {
+		return &Event{segment: next, loaded: true, data: markAll(kept, mark, next.place.Repeated)}, nil
 	}
 	return &Event{segment: next, loaded: true, data: kept, exact: len(kept) == len(data)}, nil
 }
