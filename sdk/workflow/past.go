@@ -81,13 +81,14 @@ func (m *Machine) arrivalOf(sleep *Pending) int64 {
 // may race with a call that has no place either. For new signals, its timer decides.
 func (m *Machine) firstBefore(place int64, step uint32) (first *Pending, waits bool) {
 	r, byDue := &m.Run, place/1000 <= m.Past.Restored()
+	afterTies := false // place is that of a sleep, which shares it with an event that has overtaken it
 	switch i, open := r.find(step); {
 	case !open || r.Open[i].Kind == abi.RecordWait:
 	case r.Open[i].Kind != abi.RecordSleep:
 		byDue = false
 	case r.Open[i].hasDeadline():
 		own, _ := m.Past.Place(&r.Open[i])
-		place = cmp.Or(own, place)
+		place, afterTies = cmp.Or(own, place), own != 0
 	default: // a marker follows its turn at once
 		return nil, false
 	}
@@ -98,8 +99,8 @@ func (m *Machine) firstBefore(place int64, step uint32) (first *Pending, waits b
 			continue
 		}
 		switch at, awaited := m.Past.Place(p); {
-		case at != 0 && at < place:
-			first, place, waits = p, at, awaited
+		case at != 0 && (at < place || at == place && afterTies && p.Kind != abi.RecordSleep):
+			first, place, waits, afterTies = p, at, awaited, p.Kind == abi.RecordSleep
 		case at != 0:
 		case p.Kind != abi.RecordSleep:
 			byDue = false

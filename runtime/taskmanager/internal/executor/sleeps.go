@@ -13,6 +13,7 @@ import (
 )
 
 // This file ends the sleeps of restored runs for which the input log has no firing, as after a fix.
+// It omits those that the log shows to have ended late, or to have been overtaken.
 
 // anyCall is the cause of a pause that lasts while the job has a held call; see timers.Pauses.
 const anyCall = "*"
@@ -34,7 +35,8 @@ func (x *Executor) DueSleeps(by int64) (firings []inputlog.Entry, _ error) {
 				continue
 			}
 			sleep, ok := inputlog.SleepIn(d.Message.Ext)
-			if sleep.Turn = uint64(d.Due); ok && x.Scope.Times.Get(sleep.Key(inputlog.Received, 0)) == 0 {
+			sleep.Turn = uint64(d.Due)
+			if times := &x.Scope.Times; ok && times.Get(sleep.Key(inputlog.Received, 0)) == 0 && times.Get(sleep.Key(inputlog.Awaited, 0)) == 0 {
 				m := functions.Message{Key: bytes.Clone(d.Message.Key), Value: bytes.Clone(f.Entry.Key)}
 				firings = append(firings, inputlog.Entry{Kind: inputlog.Timer, Accepted: d.Due, Message: m})
 			}

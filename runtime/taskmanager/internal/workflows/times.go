@@ -66,10 +66,10 @@ func (r *run) noteRequest(run uint64, step uint32) {
 	}
 }
 
-// noteOverdue logs the sleeps that were due before the place of an event, and have not ended.
-func (r *run) noteOverdue(event *abi.Record, place int64) {
+// noteOverdue logs the sleeps that have become due between the last turn and that of another event.
+func (r *run) noteOverdue(event *abi.Record) {
 	for _, p := range r.machine.Run.Open {
-		if p.Step != event.Step && p.Due != 0 && p.Due*1000 < place {
+		if p.Step != event.Step && p.Due != 0 && p.Due < event.Time && p.Due >= r.lastEvent().Time {
 			r.noteTime(inputlog.Subject{Run: r.machine.Run.ID, Turn: uint64(p.Due)}.Key(inputlog.Awaited, 0), 1)
 		}
 	}
@@ -128,9 +128,7 @@ func (r *run) Took(event *abi.Record, received, place int64) {
 			r.noteTime(subject.Key(inputlog.Delayed, received), event.Time)
 		}
 	}
-	if r.machine.Past != nil {
-		r.noteOverdue(event, place)
-	}
+	r.noteOverdue(event)
 	if r.past.took != event.Time {
 		r.message.Ext = inputlog.WithSent(r.message.Ext, event.Time)
 	}
