@@ -79,7 +79,7 @@ func (s *Selection) listWork(ctx context.Context, e *rewrite.Edit, r *inputlog.R
 	}
 	maps.DeleteFunc(pending, func(token string, _ bool) bool { return decided[token] })
 	err = cmp.Or(err, unread, s.addQueued(ctx, pending), s.addWaiting(ctx, e, pending))
-	if replay := &s.Latest.Replay; len(replay.Files) > 0 && len(replay.Cursors) == 0 {
+	if replay := s.Latest.Replay; len(replay.Files) > 0 && len(replay.Cursors) == 0 {
 		// No task has run since the last restore, so that work is its point's, and may have ended long ago.
 		maps.DeleteFunc(pending, func(id string, _ bool) bool { return !earlier[id] })
 	}
