@@ -133,12 +133,12 @@ func (w *world) hoardItem() bool {
 		return false
 	}
 	how, key := pick(w.random, "value", "timer", "delayed", "letter", "crawl", "crawl", "flood"), pick(w.random, "a", "b", "c")
-	w.callHoard(key, how+" "+strings.Repeat("x", minItem+w.random.IntN(minItem)), new(router.Answer))
+	w.callHoard(key, how+" "+strings.Repeat("x", minItem+w.random.IntN(minItem)), w.scheduler.steps, new(router.Answer))
 	return true
 }
 
 // callHoard starts a client that sends one request. Read its answer after hoardIdle.
-func (w *world) callHoard(key, body string, answer *router.Answer) {
+func (w *world) callHoard(key, body string, via int, answer *router.Answer) {
 	w.scheduler.note("hoard %.10s (%d bytes) at %s", body, len(body), key)
 	w.hoard.clients.Add(1)
 	step := w.scheduler.steps
@@ -149,7 +149,7 @@ func (w *world) callHoard(key, body string, answer *router.Answer) {
 		}
 		ctx, cancel := context.WithTimeout(context.Background(), 5*time.Second+time.Duration(len(body)))
 		defer cancel()
-		*answer, _ = w.front.Load().dispatchVia(ctx, step, &router.Call{Namespace: hoardNamespace, Type: hoarderType, Key: []byte(key), Body: []byte(body)})
+		*answer, _ = w.front.Load().dispatchVia(ctx, via, &router.Call{Namespace: hoardNamespace, Type: hoarderType, Key: []byte(key), Body: []byte(body)})
 	})
 }
 
@@ -177,7 +177,8 @@ func (w *world) judgeWayOut() {
 	for round, try := 0, 0; round <= wayOutRounds && try < 4*wayOutRounds && !w.violated(); try++ {
 		w.wait(2 * time.Second) // a quota follows the data with a delay
 		// The key changes, because each TaskManager has its own share of a state quota.
-		w.callHoard(fmt.Sprint("probe", try), "value", &answer)
+		// So does the TaskManager, because those without a task of the job do not forward requests here.
+		w.callHoard(fmt.Sprint("probe", try), "value", try, &answer)
 		if !w.until(w.hoardIdle) {
 			break
 		}
