@@ -20,7 +20,10 @@ export GOGC=800 GOMEMLIMIT=512MiB # a run keeps little and makes much garbage: c
 shards=$(getconf _NPROCESSORS_ONLN)
 cd runtime/internal/sim
 # Planted bugs, replays and the same inputs in several ways have a process of their own.
-"$dir/sim.test" -test.v -test.run '^TestEvery|^TestTheSame|^TestARun|^TestBad' -test.timeout 0 -matrix >"$dir/$shards" 2>&1 &
+# They do not depend on FROM, so only the range that starts at 1 has them.
+others='^TestEvery|^TestTheSame|^TestARun|^TestBad'
+[ "$FROM" -eq 1 ] || others='^$'
+"$dir/sim.test" -test.v -test.run "$others" -test.timeout 0 -matrix >"$dir/$shards" 2>&1 &
 pids=$!
 for shard in $(seq 0 $((shards - 1))); do
 	"$dir/sim.test" -test.v -test.run ^TestNothing -test.timeout 0 -from "$FROM" -seeds "$SEEDS" -scenarios "$SCENARIOS" -shard "$shard" -shards "$shards" \
