@@ -166,7 +166,8 @@ func (w *world) purchase(c *runtimetest.Call) error {
 
 // checkShop checks that a purchase which counts as paid has been paid, and never expires afterwards.
 func (w *world) checkShop(c, last *sideCommit) {
-	if restored := last != nil && c.Restored != last.Restored; restored && c.Report.Time < last.Report.Time {
+	restored := last != nil && c.Restored != last.Restored
+	if restored && !w.plan.has("noKeptInput") && c.Report.Time < last.Report.Time { // with kept input, an undo starts a report
 		w.bank.noteRevert()
 	} else if restored {
 		w.bank.noteRewind(w.shop.orders)
