@@ -96,11 +96,12 @@ func (r *run) beginTurn(entry []byte) {
 		r.turn.made = append(r.turn.made, identity.IsQuiet(r.message.Ext))
 	}
 	e, _ := workflow.ParseEntry(entry) // the machine has just encoded it
+	handled, known := r.wasHandled(&e.Event)
 	switch event := &e.Event; {
 	case identity.EraAfter(s.Report.Time).In(event.Ext):
 		r.setQuiet(false)
-	case !identity.IsQuiet(event.Ext) && r.neverHandled(event): // the restore point has it in the inbox
-		r.setQuiet(false)
+	case !identity.IsQuiet(event.Ext) && known: // the restore point has it in the inbox
+		r.setQuiet(handled && s.Report.Skips && s.Report.Exists(s.Now))
 	case event.Step <= r.turn.loaded:
 		r.setQuiet(identity.IsQuiet(r.input.Ext) || identity.IsQuiet(event.Ext) && s.Report.Skips && s.Report.Exists(s.Now))
 	case event.Step-r.turn.loaded <= uint32(len(r.turn.made)):

@@ -81,14 +81,14 @@ func (r *run) wasUnanswered(step uint32) bool {
 	return step != 0 && r.logged(result, inputlog.Awaited, 0) != 0 && r.logged(result, inputlog.Placed, 0) == 0
 }
 
-// neverHandled reports whether the log shows that an event had no turn before the restore.
-func (r *run) neverHandled(event *abi.Record) bool {
+// wasHandled reports whether an event had a turn before the restore, and whether the log can show that.
+func (r *run) wasHandled(event *abi.Record) (handled, known bool) {
 	p := r.pending(event.Step)
 	if p == nil || r.machine.Past == nil || r.driver.Scope.Times.Empty() {
-		return false
+		return false, false
 	}
-	_, known := r.subjectOf(event)
-	return known && r.logged(event, turnKind(p), 0) == 0
+	_, known = r.subjectOf(event)
+	return r.logged(event, turnKind(p), 0) != 0, known
 }
 
 func (r *run) noteTime(key inputlog.TimeKey, value int64) {
