@@ -169,41 +169,6 @@ func (r *replayer) crash() {
 	r.Ready()
 }
 
-// The request has the time, so the first restore replaces the call that the second returns to.
-func TestADeadlineWaitsForAPendingCallThatAnEarlierRestoreHadReplaced(t *testing.T) {
-	deadlineTest(t, func(r *replayer) {
-		module := deadlineDiary()
-		diary := module[0].Run
-		module[0].Run = func(c *runtimetest.Call) error {
-			if string(c.Value) != "pay" {
-				return diary(c)
-			}
-			c.Effect(abi.Op{Kind: abi.Request, Target: []byte("pay"), Type: []byte("POST"), Key: fmt.Append(nil, "/", c.Now), Topic: []byte("done")})
-			c.SendLater("t/diary", c.Key, []byte("t"), 30_000, "deadline")
-			return nil
-		}
-		r.Modules["quotes"] = module
-		r.deploy("quotes", 1)
-		r.point = r.keep()
-		r.latency.Store(int64(20 * time.Second))
-		r.write("bob", "pay")
-		pending := r.keep()
-		r.undo()
-		time.Sleep(5 * time.Second)
-		r.decide("bob", replayplan.Complete)
-		time.Sleep(time.Minute)
-		r.has("bob", "rt")
-
-		r.point = pending
-		r.undo()
-		time.Sleep(time.Minute)
-		r.has("bob", "")
-		r.decide("bob", replayplan.Complete)
-		time.Sleep(time.Minute)
-		r.has("bob", "rt")
-	})
-}
-
 // The log has no result for a call that only an operator has ended.
 func TestADeadlineWaitsForADecidedCallThatIsHeldAgain(t *testing.T) {
 	for _, action := range []string{replayplan.Complete, replayplan.Drop} {

@@ -65,9 +65,10 @@ func (h *Holds) PauseUnanswered(key []byte) {
 }
 
 // pauseRepeat pauses for the repetition of a call that had succeeded, if no replay waits for its result.
-// It is held if it keeps failing, and must not have lost to a deadline by then.
+// It is held if it keeps failing, and must not have lost to a deadline by then. If the restore point holds
+// it, its result can follow the place of a deadline that was waiting for it.
 func (h *Holds) pauseRepeat(t *ticket) {
-	if t != nil && t.recognized && !t.accepted && (h.calls.places.endings == nil || t.stalled()) {
+	if t != nil && t.recognized && !t.accepted && (h.calls.places.endings == nil || t.stalled() || t.first.WasHeld) {
 		h.pause(t)
 	}
 }
