@@ -62,7 +62,11 @@ func ReadReplay(ctx context.Context, storage checkpoint.Storage, m *checkpoint.M
 // ReadLast returns the last replay that had Unfinished or Decided work, or an empty one. Those lists
 // outlast it, because work can wait behind a held call, and a later restore can return to that work.
 func ReadLast(ctx context.Context, storage checkpoint.Storage, m *checkpoint.Manifest) (*Replay, error) {
-	r, err := readDescription(ctx, storage, m.Unfinished)
+	files := m.Unfinished
+	if len(files) == 0 { // 0.6.0 has the list only during its replay
+		files = m.Replay.Files[:min(1, len(m.Replay.Files))]
+	}
+	r, err := readDescription(ctx, storage, files)
 	if errors.Is(err, checkpoint.ErrNotExist) { // a leader of an earlier release has swept it
 		return r, nil
 	}
