@@ -57,6 +57,7 @@ func diary(bad bool) runtimetest.Module {
 // replayer has deployed the bad version after the good one, which has written "a" for ann.
 type replayer struct {
 	undoer
+	job      *functions.Job // as last deployed
 	point    string
 	points   functions.RestorePoints
 	adjust   func(*functions.Job) // optional
@@ -100,6 +101,7 @@ func (r *replayer) deploy(digest string, tasks int) {
 	if r.adjust != nil {
 		r.adjust(job)
 	}
+	r.job = job
 	r.Deploy(job)
 }
 

@@ -26,7 +26,7 @@ func publishAt(run *guests.Run, word string, event abi.Record) {
 // pastTest deploys a workflow that never ends for bob. Each payment takes 20 seconds.
 func pastTest(t *testing.T, body func(*guests.Run), test func(*replayer)) {
 	deadlineTest(t, func(r *replayer) {
-		r.Modules["flow"] = flowDiary(func(run *guests.Run) abi.Record {
+		r.Modules[digestOf("flow")] = flowDiary(func(run *guests.Run) abi.Record {
 			if body(run); run.Key == "bob" {
 				run.Do(guests.Wait("never"))
 			}
@@ -34,7 +34,7 @@ func pastTest(t *testing.T, body func(*guests.Run), test func(*replayer)) {
 		}, nil)
 		r.latency.Store(int64(20 * time.Second))
 		r.compatibility(functions.Release070)
-		r.deploy("flow", 2)
+		r.deploy(digestOf("flow"), 2)
 		r.point = r.keep()
 		test(r)
 	})
@@ -124,11 +124,10 @@ func TestARunRepeatsItsEventsInOrderAndOnTimeAfterHeldCalls(t *testing.T) {
 			pastTest(t, c.body, func(r *replayer) {
 				r.play(c.signals...)
 				r.has("bob", c.want)
-				for _, crashes := range []bool{false, true} {
+				for _, interrupt := range []func(){func() {}, r.crash, r.move} {
 					r.undo()
-					if time.Sleep(5 * time.Minute); crashes {
-						r.crash()
-					}
+					time.Sleep(5 * time.Minute)
+					interrupt()
 					r.completeAll()
 					r.has("bob", c.want)
 					r.published(c.want)

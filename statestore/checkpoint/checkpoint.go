@@ -153,9 +153,9 @@ type Manifest struct {
 	// Replay is the part of that log which the last restore replays.
 	Replay inputReplay `json:"replay,omitzero"`
 	// Unfinished keeps the first of Replay.Files after the replay, if that lists work which had not completed.
-	Unfinished []FileRef `json:"unfinished,omitempty"`
+	Unfinished []FileRef `json:"unfinished,omitempty" savepoint:"unfinished-work"`
 	// RunTimes has when workflow runs first handled the events that the last restore makes them handle again.
-	RunTimes []FileRef `json:"runTimes,omitempty"`
+	RunTimes []FileRef `json:"runTimes,omitempty" savepoint:"run-times"`
 	// Restored is the ID of the job's last restore.
 	Restored uint64 `json:"restored,omitempty" savepoint:"saved-restore"`
 	// Erasures are the files that list erased keys, so that no restore brings them back.
@@ -163,7 +163,7 @@ type Manifest struct {
 	// Code lists the modules that workflow runs are on, once a workflow has had edition 3.
 	Code []RunCode `json:"code,omitempty" savepoint:"run-code"`
 	// RestoredAt is the time of the job's last restore, in Unix milliseconds, or 0.
-	RestoredAt int64 `json:"restoredAt,omitempty"`
+	RestoredAt int64 `json:"restoredAt,omitempty" savepoint:"restore-time"`
 	// Secret is the key from which idempotency keys and the seeds of runs derive, once the job has kept
 	// its input. No API may return it.
 	Secret []byte `json:"secret,omitempty"`

@@ -20,7 +20,7 @@ import (
 )
 
 const (
-	// SavepointVersion is what this package writes, unless the state has paged maps or the job has erasures.
+	// SavepointVersion is what this package writes, unless the state has paged maps or it needs facts.
 	SavepointVersion = 1
 	pagedSavepoint   = 2
 	factsSavepoint   = 3
@@ -40,6 +40,8 @@ const (
 	tasksFile   = "tasks"
 	segmentFile = "segment-%d"
 	erasureFile = "erasures-%d"
+	workFile    = "unfinished-%d"
+	timesFile   = "run-times-%d"
 )
 
 // SavepointState is the progress of a savepoint.
@@ -183,12 +185,14 @@ func (s *Savepoint) Write(ctx context.Context, storage Storage, m *Manifest, kee
 	places := map[string]FileRef{}
 	var err error
 	s.Base, err = joinGroups(ctx, to, s.file(stateFile), KindBase, m.Bases, m.Deltas, GroupRange(0, m.KeyGroups), 0, 0)
-	if err == nil {
-		s.Segments, err = s.copyFiles(ctx, to, segmentFile, m.Segments, places)
+	copyAll := func(name string, files []FileRef) (copies []FileRef) {
+		if err == nil {
+			copies, err = s.copyFiles(ctx, to, name, files, places)
+		}
+		return copies
 	}
-	if err == nil {
-		s.facts.Erasures, err = s.copyFiles(ctx, to, erasureFile, m.Erasures, places)
-	}
+	s.Segments, s.facts.Erasures = copyAll(segmentFile, m.Segments), copyAll(erasureFile, m.Erasures)
+	s.facts.Unfinished, s.facts.RunTimes = copyAll(workFile, m.Unfinished), copyAll(timesFile, m.RunTimes)
 	if err == nil {
 		err = s.copyTasks(ctx, to, m, places, keep)
 	}
@@ -273,7 +277,7 @@ func copySections(ctx context.Context, storage Storage, to *FileRef, from []File
 // refs returns pointers to the savepoint's file references.
 func (s *Savepoint) refs() []*FileRef {
 	refs := []*FileRef{&s.Base, &s.Tasks}
-	for _, list := range [][]FileRef{s.Segments, s.facts.Erasures, s.Modules} {
+	for _, list := range [][]FileRef{s.Segments, s.facts.Erasures, s.facts.Unfinished, s.facts.RunTimes, s.Modules} {
 		for i := range list {
 			refs = append(refs, &list[i])
 		}
@@ -349,6 +353,7 @@ func (s *Savepoint) Manifest() *Manifest {
 	m := &Manifest{Number: s.Checkpoint, KeyGroups: s.KeyGroups, Parallelism: s.Parallelism, Time: s.Time, SavedLanes: s.Lanes}
 	s.eachFact(m, func(_ string, field, saved reflect.Value) { field.Set(saved) })
 	m.Bases, m.Snapshots, m.Segments, m.Erasures = absolute(s.Base), absolute(s.Tasks), absolute(s.Segments...), absolute(m.Erasures...)
+	m.Unfinished, m.RunTimes = absolute(m.Unfinished...), absolute(m.RunTimes...)
 	return m
 }
 

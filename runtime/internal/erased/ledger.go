@@ -119,7 +119,7 @@ const InheritedRestore = 1 << 52
 // last restore, so that the job continues to skip records, and returns it.
 func (l *Ledger) Inherit(restored uint64) uint64 {
 	l.inherited = true
-	if restored == 0 || len(l.Erasures) == 0 {
+	if restored == 0 {
 		return 0
 	}
 	ids := map[uint64]uint64{restored: InheritedRestore} // earlier ones become 0

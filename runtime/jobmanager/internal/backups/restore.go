@@ -330,7 +330,7 @@ func (r *restorer) restoreState(ctx context.Context, j savedJob) error {
 	m, directory := j.manifest(), prefix+"backup-"+rand.Text()+"/"
 	m.Number = firstNumber(m, time.Now())
 	m.Attempt, m.Term, m.Epoch, m.Final = m.Number, 1, true, true
-	for _, files := range [][]checkpoint.FileRef{m.Bases, m.Snapshots, m.Segments, m.Erasures} {
+	for _, files := range [][]checkpoint.FileRef{m.Bases, m.Snapshots, m.Segments, m.Erasures, m.Unfinished, m.RunTimes} {
 		for i, ref := range files {
 			name := path.Base(ref.Name)
 			if err := copyFile(ctx, r.from, ref.Name, storage, directory+name, j.savepoint.SHA256[name]); err != nil {

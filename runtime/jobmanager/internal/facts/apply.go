@@ -163,5 +163,8 @@ type Edited struct {
 // Edit follows a step of a rewrite of m.
 func Edit(m *checkpoint.Manifest, step Edited) { apply(edit, m, change{edited: step}) }
 
-// Inherit renumbers the restores of a savepoint's manifest and ledger for the job that starts from it.
-func Inherit(m *checkpoint.Manifest, ledger *erased.Ledger) { m.Restored = ledger.Inherit(m.Restored) }
+// Inherit renumbers the restores of a savepoint's manifest and ledger for the job that starts from it,
+// and gives that job its own copies of two files.
+func Inherit(m *checkpoint.Manifest, ledger *erased.Ledger, unfinished, runTimes []checkpoint.FileRef) {
+	m.Restored, m.Unfinished, m.RunTimes = ledger.Inherit(m.Restored), unfinished, runTimes
+}

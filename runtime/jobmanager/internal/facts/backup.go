@@ -24,6 +24,7 @@ func Backup(m *checkpoint.Manifest) *checkpoint.Manifest {
 func FromBackup(kept *checkpoint.Manifest, s *checkpoint.Savepoint, job *functions.Job) *checkpoint.Manifest {
 	m, saved := *kept, s.Manifest()
 	m.Bases, m.Snapshots, m.Segments, m.Erasures, m.SavedLanes = saved.Bases, saved.Snapshots, saved.Segments, saved.Erasures, saved.SavedLanes
+	m.Unfinished, m.RunTimes = saved.Unfinished, saved.RunTimes
 	m.Time, m.Claim, m.Loads = time.Now(), 0, loading.AfterBackup(job, kept)
 	timeRestore(&change{m: &m})
 	return &m

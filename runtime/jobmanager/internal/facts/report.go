@@ -93,10 +93,20 @@ func countDifferences(c *change) {
 	}
 }
 
+// whileBehind keeps a fact of the last restore only while work that a held call has delayed may still have
+// to skip its output or to keep its first times. Earlier releases can read the other savepoints.
+func whileBehind(c *change) {
+	m, r := c.before, &c.before.Report
+	repeats := r.HoldsCalls && (r.RepeatedOutput == replayplan.Skip || len(m.RunTimes) > 0)
+	if !repeats || !r.Open() && m.Time.UnixMilli() > r.Acknowledged+r.Rewound {
+		drop(c)
+	}
+}
+
 // savedReport drops an empty report, so that earlier releases can read the savepoint.
 func savedReport(c *change) {
 	c.m.Report.Point, c.m.Report.Undo = 0, 0
 	if !c.m.Report.Matters() {
-		drop(c)
+		whileBehind(c)
 	}
 }

@@ -121,6 +121,22 @@ func TestASavepointWithoutErasuresForgetsTheLastRestore(t *testing.T) {
 	expect(t, "restore", m.Restored, 0)
 }
 
+func TestASavepointKeepsARestoreOnlyWhileWorkMayBeBehind(t *testing.T) {
+	for _, c := range []struct {
+		output       string
+		acknowledged int64
+		kept         bool
+	}{{"skip", 0, true}, {"skip", 95_000, true}, {"skip", 85_000, false}, {"publish", 0, false}} {
+		m := &checkpoint.Manifest{Time: commitTime, Restored: 3, RestoredAt: 1, Unfinished: []checkpoint.FileRef{{}}}
+		OpenReport(m, 1, 2, true)
+		m.Report.RepeatedOutput, m.Report.Acknowledged, m.Report.Rewound = c.output, c.acknowledged, 10_000
+		Savepoint(m)
+		if (m.Restored != 0) != c.kept || (m.RestoredAt != 0) != c.kept || (len(m.Unfinished) > 0) != c.kept || c.kept && m.Report.Time == 0 {
+			t.Errorf("%+v: got %+v", c, m)
+		}
+	}
+}
+
 func TestAnEditChangesOnlyWhatItsStepReports(t *testing.T) {
 	files, w := []checkpoint.FileRef{{Name: "f"}}, warning("lost", "")
 	before := checkpoint.Manifest{Time: commitTime, Snapshots: files, PausedRuns: new(int64(2)), Origins: []checkpoint.Origin{{ID: 1}}}

@@ -60,8 +60,8 @@ var table = map[string][operations]rule{
 
 	// Erasures outlast every restore, so a restore point needs none.
 	"Erasures":   {commit: keep, attempt: keep, version: keep, savepoint: keep, backup: drop, point: drop, restore: keep, regroup: keep, purge: keep, edit: newLedger, replay: keep},
-	"Restored":   {commit: keep, attempt: keep, version: keep, savepoint: onlyWithErasures, backup: keep, point: keep, restore: noteRestore, regroup: keep, purge: keep, edit: keep, replay: keep},
-	"RestoredAt": {commit: keep, attempt: keep, version: keep, savepoint: drop, backup: drop, point: keep, restore: timeRestore, regroup: keep, purge: keep, edit: keep, replay: keep},
+	"Restored":   {commit: keep, attempt: keep, version: keep, savepoint: savedRestore, backup: keep, point: keep, restore: noteRestore, regroup: keep, purge: keep, edit: keep, replay: keep},
+	"RestoredAt": {commit: keep, attempt: keep, version: keep, savepoint: whileBehind, backup: drop, point: keep, restore: timeRestore, regroup: keep, purge: keep, edit: keep, replay: keep},
 	"Replaced":   {commit: keep, attempt: keep, version: keep, savepoint: drop, backup: drop, point: drop, restore: keep, regroup: keep, purge: keep, edit: keep, replay: keep},
 
 	// A replay must derive its earlier idempotency keys, and a job from a savepoint must not.
@@ -73,10 +73,10 @@ var table = map[string][operations]rule{
 	"Replay": {commit: advanceReplay, attempt: keep, version: keep, savepoint: drop, backup: drop, point: keep, restore: rewind, regroup: keep, purge: filtered, edit: keep, replay: startReplay},
 
 	// Output stays published across a restore, so the list of work that has published none does too.
-	"Unfinished": {commit: expireWork, attempt: keep, version: keep, savepoint: drop, backup: drop, point: drop, restore: keep, regroup: keep, purge: keep, edit: keep, replay: listWork},
+	"Unfinished": {commit: expireWork, attempt: keep, version: keep, savepoint: whileBehind, backup: drop, point: drop, restore: keep, regroup: keep, purge: keep, edit: keep, replay: listWork},
 
 	// A held call can keep a run behind its first execution after the replay. See TimeRuns.
-	"RunTimes": {commit: expireRunTimes, attempt: keep, version: keep, savepoint: drop, backup: drop, point: keep, restore: rewind, regroup: keep, purge: keep, edit: keep, replay: drop},
+	"RunTimes": {commit: expireRunTimes, attempt: keep, version: keep, savepoint: whileBehind, backup: drop, point: keep, restore: rewind, regroup: keep, purge: keep, edit: keep, replay: drop},
 
 	// The entries of Report are in the state. See OpenReport, ResumeBackup and AcknowledgeReport.
 	"Report": {commit: countDifferences, attempt: keep, version: keep, savepoint: savedReport, backup: keep, point: keep, restore: rewindReport, regroup: keep, purge: keep, edit: keep, replay: keep},
@@ -316,10 +316,10 @@ func blankWarnings(c *change) {
 	}
 }
 
-// onlyWithErasures keeps the ID for erased.Ledger.Inherit, which is its only use in another job.
-func onlyWithErasures(c *change) {
+// savedRestore also keeps the ID for erased.Ledger.Inherit.
+func savedRestore(c *change) {
 	if len(c.before.Erasures) == 0 {
-		drop(c)
+		whileBehind(c)
 	}
 }
 

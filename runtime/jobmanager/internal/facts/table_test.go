@@ -197,7 +197,7 @@ func sample(t *testing.T, storage checkpoint.Storage, seed int) *checkpoint.Mani
 	if err != nil {
 		t.Fatal(err)
 	}
-	m.Erasures = []checkpoint.FileRef{ledger}
+	m.Erasures, m.Unfinished, m.RunTimes = []checkpoint.FileRef{ledger}, []checkpoint.FileRef{ledger}, []checkpoint.FileRef{ledger}
 	return m
 }
 

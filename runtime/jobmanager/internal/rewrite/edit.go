@@ -3,6 +3,7 @@ package rewrite
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"io"
 	"slices"
@@ -53,7 +54,7 @@ func (f *Files) SetErasures(ctx context.Context, m *checkpoint.Manifest, ledger 
 }
 
 // Inherit returns the manifest of a savepoint for a job that starts from it. The job gets its own
-// copy of the erasures, because no compaction would ever release the savepoint's file.
+// copies of the files of its facts, because no compaction would release the savepoint's.
 func (f *Files) Inherit(ctx context.Context, s *checkpoint.Savepoint) (*checkpoint.Manifest, error) {
 	m := s.Manifest()
 	m.UID = s.UID
@@ -61,11 +62,30 @@ func (f *Files) Inherit(ctx context.Context, s *checkpoint.Savepoint) (*checkpoi
 	if err != nil {
 		return nil, err
 	}
-	facts.Inherit(m, ledger)
-	if len(ledger.Erasures) == 0 {
-		return m, nil
+	unfinished, err := f.copy(ctx, m.Unfinished)
+	if err != nil {
+		return nil, err
+	}
+	runTimes, err := f.copy(ctx, m.RunTimes)
+	facts.Inherit(m, ledger, unfinished, runTimes)
+	if err != nil || len(ledger.Erasures) == 0 {
+		return m, err
 	}
 	return m, f.SetErasures(ctx, m, ledger)
+}
+
+// copy returns one file with the sections of some others, or none if there are none.
+func (f *Files) copy(ctx context.Context, from []checkpoint.FileRef) ([]checkpoint.FileRef, error) {
+	files, err := checkpoint.OpenSnapshots(ctx, f.Storage, from)
+	if err != nil || len(files) == 0 {
+		return nil, err
+	}
+	copied, err := f.Create(ctx, func(w *checkpoint.Writer) error {
+		return checkpoint.ReadSections(files, func(*checkpoint.Section) bool { return true }, func(_ *checkpoint.Snapshot, s checkpoint.Section, body []byte) error {
+			return w.Section(s.Kind, s.Task, s.Group, s.Name, body)
+		})
+	})
+	return []checkpoint.FileRef{copied}, errors.Join(err, checkpoint.CloseSnapshots(files))
 }
 
 // Scan visits a reader's entries in some key groups of a checkpoint, except those expired at now.
