@@ -26,12 +26,13 @@ func publishAt(run *guests.Run, word string, event abi.Record) {
 // pastTest deploys a workflow that never ends for bob. Each payment takes 20 seconds.
 func pastTest(t *testing.T, body func(*guests.Run), test func(*replayer)) {
 	deadlineTest(t, func(r *replayer) {
-		r.Modules[digestOf("flow")] = flowDiary(func(run *guests.Run) abi.Record {
+		r.Modules["flow"] = flowDiary(func(run *guests.Run) abi.Record {
 			if body(run); run.Key == "bob" {
 				run.Do(guests.Wait("never"))
 			}
 			return guests.Return("")
 		}, nil)
+		r.Modules[digestOf("flow")] = r.Modules["flow"] // a backup needs a real digest
 		r.latency.Store(int64(20 * time.Second))
 		r.compatibility(functions.Release070)
 		r.deploy(digestOf("flow"), 2)
