@@ -283,7 +283,7 @@ func TestNothingIsLostOrDoubledOverKafka(t *testing.T) {
 	}
 	counted := newRequests()
 	defer counted.judge(t)
-	for seed := uint64(1) + *shardFlag; seed <= *scenariosFlag; seed += *shardsFlag {
+	for seed := *fromFlag + *shardFlag; seed < *fromFlag+*scenariosFlag; seed += *shardsFlag {
 		var told bytes.Buffer
 		r := counted.simulate(t, seed, sim.Options{Log: &told})
 		if r.Good() {
