@@ -233,7 +233,7 @@ func (s *shop) account(when string) {
 // decideAll is an operator who completes a call with a receipt from the ledger, sends it if there is
 // none, and drops some. Each decision lets a run continue to its next call.
 func (s *shop) decideAll() {
-	for calls := s.calls(); calls.TotalHeld > 0; calls = s.calls() {
+	for calls := s.nextCalls(); calls.TotalHeld > 0; calls = s.nextCalls() {
 		actions, ledger := map[string][]string{}, s.providers.payments()
 		for _, held := range calls.Held {
 			var body struct{ Ref string }
@@ -254,11 +254,21 @@ func (s *shop) decideAll() {
 		}
 		s.decide(actions)
 	}
+}
+
+// nextCalls waits until a call is held or all runs have completed. awaitCalls cannot see a message in
+// flight, which may still lead to a call.
+func (s *shop) nextCalls() (calls replayplan.Calls) {
 	var open jobmanager.WorkflowRuns
-	s.check(s.server.Get(s.Context(), apiclient.WorkflowPath("shop")+"?status=running,paused,failed", &open))
-	if len(open.Runs) > 0 {
-		s.Errorf("%d runs have not completed, such as %+v", len(open.Runs), open.Runs[0])
+	if !poll(s.Context(), func() bool {
+		open = jobmanager.WorkflowRuns{}
+		s.check(s.server.Get(s.Context(), apiclient.WorkflowPath("shop")+"?status=running,paused,failed", &open))
+		calls = s.calls()
+		return calls.TotalHeld > 0 || len(open.Runs) == 0
+	}) {
+		s.Fatalf("no call is held, but %d runs have not completed: %+v", len(open.Runs), open.Runs)
 	}
+	return calls
 }
 
 // decide passes the IDs of calls to weir calls, by the command's other arguments.
