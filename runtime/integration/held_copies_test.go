@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/weir-run/weir/internal/shared/backup"
+	"github.com/weir-run/weir/internal/shared/replayplan"
 	guests "github.com/weir-run/weir/internal/testenv/workflowguest"
 	"github.com/weir-run/weir/runtime/jobmanager"
 	"github.com/weir-run/weir/runtime/runtimetest"
@@ -47,8 +48,8 @@ func (r *replayer) recover() {
 	time.Sleep(10 * time.Second)
 }
 
-// The run fails after "b" at first, so only "c" is new.
-func TestACopyOfAJobWithHeldCallsPublishesOnlyNewOutput(t *testing.T) {
+// The run fails after "b" at first, so only "c" is new. A job from a savepoint cannot rely on that.
+func TestACopyOfAJobWithHeldCallsLosesNoNewOutput(t *testing.T) {
 	for name, replace := range copies {
 		t.Run(name, func(t *testing.T) {
 			var fixed atomic.Bool
@@ -70,7 +71,7 @@ func TestACopyOfAJobWithHeldCallsPublishesOnlyNewOutput(t *testing.T) {
 				replace(r)
 				r.completeAll()
 				r.has("bob", "a20b50c")
-				r.published("a20b50c")
+				r.published(map[string]string{"backup": "a20b50c", "savepoint": "a20b50a20b50c"}[name])
 			})
 		})
 	}
@@ -93,4 +94,25 @@ func TestACopyOfAJobWithHeldCallsKeepsTheOrderAndTimesOfItsRuns(t *testing.T) {
 			})
 		})
 	}
+}
+
+// The second call was pending at the restore, and a job from a savepoint gives it another key.
+func TestAJobFromASavepointPublishesAllOutputIfWorkWasUnfinished(t *testing.T) {
+	deadlineTest(t, func(r *replayer) {
+		r.Modules["chain"] = chainDiary()
+		r.deploy("chain", 2)
+		r.point = r.keep()
+		r.latency.Store(int64(30 * time.Second))
+		r.write("bob", "call")
+		time.Sleep(40 * time.Second)
+		r.published("r")
+		r.undo()
+		r.move()
+		for range 2 {
+			time.Sleep(time.Minute)
+			r.decide("bob", replayplan.Complete)
+		}
+		r.has("bob", "cc")
+		r.published("rcc")
+	})
 }

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/weir-run/weir/functions"
+	"github.com/weir-run/weir/internal/shared/replayplan"
 	"github.com/weir-run/weir/runtime/internal/erased"
 	"github.com/weir-run/weir/runtime/internal/runcode"
 	"github.com/weir-run/weir/runtime/internal/wire"
@@ -167,4 +168,7 @@ func Edit(m *checkpoint.Manifest, step Edited) { apply(edit, m, change{edited: s
 // and gives that job its own copies of two files.
 func Inherit(m *checkpoint.Manifest, ledger *erased.Ledger, unfinished, runTimes []checkpoint.FileRef) {
 	m.Restored, m.Unfinished, m.RunTimes = ledger.Inherit(m.Restored), unfinished, runTimes
+	if len(unfinished) > 0 { // the job gets another Secret, so it may not recognize that work, whose output is new
+		m.Report.RepeatedOutput = replayplan.Publish
+	}
 }
